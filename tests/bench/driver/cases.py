@@ -1,6 +1,6 @@
 """The names that --cases can select, by their run."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from far_cases import FAR_CASES
 from goodput import SETTINGS
@@ -12,13 +12,13 @@ CASES = {"far": FAR_CASES, "keys": KEY_CASES + FAULT_CASES,
          "outages": ("silence", "short-silence", "open-puts", "troubles"),
          "goodput": tuple(SETTINGS), "producers": PRODUCER_CASES,
          "consumers": ("takeover", "silent-node", "backlog", "stuck"),
-         "locks": ("turns", "order", "frozen-waiter", "old-clients", "waiters"),
+         "locks": ("turns", "far-turns", "order", "frozen-waiter", "old-clients", "waiters"),
          "history": ("history-calls", "history-idle", "history-watcher", "undo"),
          "leases": ("locks", "import", "expiry", "idle-leases", "holders")}
 ALL_CASES = [case for own in CASES.values() for case in own]
 
 
-def selected(named: Sequence[str]) -> list[str]:
-    """A run of which no case is named has all its cases."""
-    return [case for own in CASES.values() for case in own
-            if case in named or set(own).isdisjoint(named)]
+def selected(named: Sequence[str], defaults: Mapping[str, Sequence[str]]) -> list[str]:
+    """A run of which no case is named has its default cases."""
+    return [case for run, own in CASES.items()
+            for case in [one for one in own if one in named] or defaults.get(run, own)]

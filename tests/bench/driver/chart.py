@@ -13,30 +13,30 @@ COLUMNS, PANEL_WIDTH, LABEL_WIDTH, BAR_WIDTH_MAX, ROW_HEIGHT = 3, 300, 138, 100,
 TEXT, OURS, PEER = "#737d88", "#2f81f7", "#9aa3ad"
 
 
-def text(x: float, y: float, words: str, more: str = "") -> str:
+def _text(x: float, y: float, words: str, more: str = "") -> str:
     return f'<text x="{x:.0f}" y="{y:.0f}"{more}>{escape(words)}</text>'
 
 
-def frame(width: int, height: int, title: str, subtitle: str, body: Sequence[str]) -> str:
+def _frame(width: int, height: int, title: str, subtitle: str, body: Sequence[str]) -> str:
     return "\n".join([
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
         f'viewBox="0 0 {width} {height}" role="img" fill="{TEXT}" font-size="12" '
         'font-family="Helvetica, Arial, sans-serif">',
-        f"<title>{title}</title>", text(4, 18, title, ' font-weight="bold" font-size="16"'),
-        text(4, 37, subtitle), *body, "</svg>", ""])
+        f"<title>{title}</title>", _text(4, 18, title, ' font-weight="bold" font-size="16"'),
+        _text(4, 37, subtitle), *body, "</svg>", ""])
 
 
 def _panel(x: int, y: int, title: str, rates: dict[str, float]) -> Iterator[str]:
-    yield text(x, y, title, ' font-weight="bold" font-size="13"')
+    yield _text(x, y, title, ' font-weight="bold" font-size="13"')
     for row, (who, rate) in enumerate(rates.items()):
         top = y + 10 + row * ROW_HEIGHT
         width = max(1, BAR_WIDTH_MAX * rate / max(rates.values()))
         is_ours = who.startswith("Quorum")
         colour = f' fill="{OURS}"' if is_ours else ""
-        yield text(x, top + 11, who.replace("`", ""), colour)
+        yield _text(x, top + 11, who.replace("`", ""), colour)
         yield (f'<rect x="{x + LABEL_WIDTH}" y="{top}" width="{width:.1f}" height="14" rx="2" '
                f'fill="{OURS if is_ours else PEER}"/>')
-        yield text(x + LABEL_WIDTH + width + 5, top + 11, f"{rate:,.0f}", colour)
+        yield _text(x + LABEL_WIDTH + width + 5, top + 11, f"{rate:,.0f}", colour)
 
 
 def draw(runs: Sequence[Run]) -> str:
@@ -54,7 +54,7 @@ def draw(runs: Sequence[Run]) -> str:
     for index, (name, rates) in enumerate(panels.items()):
         row, column = divmod(index, COLUMNS)
         body += _panel(4 + column * PANEL_WIDTH, 70 + row * panel_height, name, rates)
-    return frame(width, height,
+    return _frame(width, height,
                  "Records a second, fsynced on a majority unless the label says otherwise",
                  "Three nodes and the client on one machine, values of 256 bytes. Each panel has "
                  "its own scale.", body)

@@ -384,10 +384,6 @@ class Kafka(Peer):
                 "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
                 "-cp", f"{self.tools}:{self.tools}/*"]
 
-    def listeners(self, node: int) -> list[str]:
-        return [f"listeners=PLAINTEXT://{self.address(self.client_ports + node)},"
-                f"CONTROLLER://{self.address(self.peer_ports + node)}"]
-
     def set_up(self) -> None:
         voters = ",".join(f"{n}@{self.address(self.peer_ports + n)}" for n in NODES)
         formats = []
@@ -396,8 +392,11 @@ class Kafka(Peer):
             config.write_text("\n".join([
                 "process.roles=broker,controller", f"node.id={node}",
                 f"controller.quorum.voters={voters}", "controller.listener.names=CONTROLLER",
-                *self.listeners(node),
+                f"listeners=PLAINTEXT://{self.address(self.client_ports + node)},"
+                f"CONTROLLER://{self.address(self.peer_ports + node)}",
                 f"log.dirs={self.folder}/{node}", "log.flush.interval.messages=1",
+                # Deleting the files of an earlier load would slow down the fsyncs of a later one.
+                "log.segment.delete.delay.ms=3600000",
                 "min.insync.replicas=2", ""]))
             formats.append(self.spawn("format", [
                 *self._java(), "-XX:TieredStopAtLevel=1", "kafka.tools.StorageTool", "format",

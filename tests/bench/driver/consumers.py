@@ -6,6 +6,7 @@ import signal
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
+from functools import partial
 
 import clients
 import lead
@@ -99,7 +100,7 @@ class Bench:
         with subprocess.Popen([str(word) for word in command], stdout=subprocess.PIPE) as reader:
             assert reader.stdout
             if kind.startswith("quorumctl"):
-                pieces = iter(lambda: reader.stdout.read(1 << 20), b"")
+                pieces = iter(partial(reader.stdout.read, 1 << 20), b"")
                 records = sum(map(len, pieces)) // (VALUE_BYTES + 1)
             else:
                 records = int(reader.stdout.read() or 0)

@@ -39,6 +39,12 @@ class OptionsTest(FolderTest):
         self.assertEqual(cases & {"hot", "open", "calls", "watchers", "locks"},
                          {"hot", "calls", "locks"})
 
+    def test_a_run_that_is_repeated_for_the_page_has_the_same_cases_and_times(self):
+        whole, again, other = map(options.parse,
+                                  (["--save"], ["--save", "--runs=keys"], ["--runs=keys"]))
+        self.assertEqual(vars(whole) | {"runs": ["keys"]}, vars(again))
+        self.assertEqual(("large" in again.cases, "large" in other.cases), (False, True))
+
     def test_save_takes_three_rounds_and_no_fewer(self):
         self.assertEqual((options.parse([]).rounds, options.parse(["--save"]).rounds), (1, 3))
         for flag in ("--rounds=2", "--kills=2", "--quick"):

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import clients
-from clusters import NODES, Cluster, Etcd, Kafka, Load, Nats, Place, Programs, Quorum
+from clusters import NODES, Cluster, Etcd, Load, Nats, Place, Programs, Quorum
 from processes import Failure, Process, Usage, sent_bytes
 from session import Session
 
@@ -151,24 +151,6 @@ class FarNats(Far, Nats):
 
     def far_client(self) -> Sequence[object]:
         return [self.tools / "client", "far", self.name, self.addresses(self.client_ports)]
-
-
-class FarKafka(Far, Kafka):
-    """Its brokers replicate through the link, on a listener of their own."""
-
-    def link(self, node: int) -> str:
-        return self.address(self.client_ports + len(NODES) + node)
-
-    def link_target(self, node: int) -> str:
-        return self.address(self.client_ports + 2 * len(NODES) + node)
-
-    def listeners(self, node: int) -> list[str]:
-        listeners, = super().listeners(node)
-        return [f"{listeners},FAR://{self.link_target(node)}", "inter.broker.listener.name=FAR",
-                f"advertised.listeners=PLAINTEXT://{self.address(self.client_ports + node)},"
-                f"FAR://{self.link(node)}",
-                "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,"
-                "FAR:PLAINTEXT"]
 
 
 def far_clusters(session: Session, delays: Delays, flags: Sequence[str] = (),

@@ -2,13 +2,11 @@
 
 import unittest
 from pathlib import Path
-from xml.etree import ElementTree
 
 import far
-import far_chart
 from far_clusters import Delays
 from processes import Failure
-from report_test import complete, load, rows_of
+from report_test import load, rows_of
 
 FLOOR = {"run": "far_floor", "row": "far", "system": "floors", "rtt_ms": 60, "trip_ms": 61,
          "sync_ms": 3}
@@ -58,10 +56,3 @@ class ReportTest(unittest.TestCase):
         runs = [FLOOR, commit("quorum", 64, "bulk", bulk_mb_per_second=9.7),
                 commit("etcd", 64, "bulk", bulk_mb_per_second=4)]
         self.assertEqual(rows_of(runs, "far")[0][1:3], ["1.00", "1.00 (beside 4 MB/s)"])
-
-    def test_bars_are_as_long_as_their_latencies(self):
-        runs = complete([FLOOR, commit("quorum", 128), commit("etcd", 64)])
-        picture = ElementTree.fromstring(far_chart.draw(runs))
-        self.assertEqual([bar.get("width") for bar in picture.findall("{*}rect")],
-                         ["300.0", "150.0"])
-        self.assertEqual(far_chart.draw(complete([FLOOR])), "")

@@ -32,7 +32,7 @@ def _import(one: KeyCluster) -> None:
     one.create("live", "--leases")
     one.create("imported", "--keys")
     one.control(f"elect imported:0 --to={one.leader('live')}")
-    loads = [("import", 0), ("import", WATCHERS), ("broadcast", WATCHERS)]
+    loads = [("import", 0), ("broadcast", WATCHERS)]
     for verb, watchers in one.session.turns(loads):
         with one.client("imported", verb, watchers) as neighbour:
             neighbour.hear(one.cluster.silence_max)

@@ -8,6 +8,7 @@ import itertools
 import signal
 import time
 from collections.abc import Iterator, Sequence
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -38,8 +39,9 @@ class Contest(NamedTuple):
     has_far_client: bool = False
 
 
-CONTESTS = {"lock_far": Contest(2, 50, 200, True), "lock_crowd": Contest(50, 300, 0),
-            "lock_free": Contest(1, 500, 0)}
+# By their cases.
+CONTESTS = {"turns": {"lock_crowd": Contest(50, 300, 0), "lock_free": Contest(1, 500, 0)},
+            "far-turns": {"lock_far": Contest(2, 50, 200, True)}}
 _keys = itertools.count()
 
 
@@ -98,10 +100,10 @@ def _compete(one: KeyCluster, contest: Contest) -> Run:
             return _result(client) | contest._asdict()
 
 
-def _turns(case: Case) -> None:
+def _turns(contests: dict[str, Contest], case: Case) -> None:
     lead.build_go("tests/integration/harness/slow_link.go", case.session.place.folder / "slow_link")
     with _started(case, case.systems) as clusters:
-        for kind, contest in CONTESTS.items():
+        for kind, contest in contests.items():
             if case.session.options.quick:
                 contest = contest._replace(turns=contest.turns // 4)
             for one in case.session.turns(clusters):
@@ -191,5 +193,5 @@ def locks(session: Session) -> None:
                                libraries.tree_of(session, side))
     own = {"order": _orders, "frozen-waiter": _frozen_waiter, "old-clients": _old_clients,
            "waiters": _waiters}
-    run_cases(session, "locks", {"turns": _turns} | (own if "quorum" in session.options.systems
-                                                     else {}))
+    both = {name: partial(_turns, contests) for name, contests in CONTESTS.items()}
+    run_cases(session, "locks", {**both, **own} if "quorum" in session.options.systems else both)

@@ -17,7 +17,6 @@ import chart
 import consumers
 import disks
 import far
-import far_chart
 import goodput
 import history
 import instructions
@@ -31,7 +30,6 @@ import pages
 import producers
 import replays
 import report
-import report_far
 import results
 import runs
 import writers
@@ -41,7 +39,7 @@ from session import Session
 
 PAGE = Path("docs/benchmarks.md")
 README = Path("README.md")
-CHARTS = {"throughput.svg": chart.draw, report_far.CHART: far_chart.draw}
+CHART = Path("docs/throughput.svg")
 GENERATOR = "tests/bench/quorum_bench"
 RUNS = {
     "writers": writers.writers, "load": runs.loads, "pair": runs.pair, "kills": runs.kills,
@@ -50,14 +48,14 @@ RUNS = {
     "tables": lead.idle_tables, "overload": runs.overload, "far": far.far, "keys": keys.keys,
     "replays": replays.replays, "backups": backups.backups, "leases": leases.leases,
     "disks": disks.disks, "outages": outages.outages, "history": history.history,
-    "goodput": goodput.goodput, "consumers": consumers.consumers, "locks": lock_turns.locks,
+    "consumers": consumers.consumers, "locks": lock_turns.locks, "goodput": goodput.goodput,
 }
 # The other runs have clients of their own.
 GENERATOR_RUNS = {"writers", "load", "pair", "kills", "many", "instructions", "syncs", "relayed",
                   "overload"}
 # The runs that measure peers, with these peers.
 PEERS_OF = {"load": PEERS, "syncs": PEERS, "kills": PEERS, "lead": ("etcd",),
-            "producers": ("kafka",), "writers": PEERS, "far": ("etcd", "nats"),
+            "writers": PEERS, "far": ("etcd", "nats"),
             "keys": ("etcd",), "leases": ("etcd",), "outages": ("etcd",), "locks": ("etcd",),
             "consumers": ("nats",)}
 
@@ -132,7 +130,7 @@ def _facts(options: argparse.Namespace, sides: list[Programs], peers: dict[str, 
     versions |= {side.name: _output(side.quorumd, "--version").splitlines()[0].removeprefix(
         "quorumd ") for side in sides}
     # Paths mean nothing on another machine.
-    paths = r"--(bin|dir|results|base-port|(against-)?generator|save)\b"
+    paths = r"--(bin|dir|results|base-port|(against-)?generator)\b"
     against = first(r"\b([0-9a-f]{7})[0-9a-f]*/*$", options.against or "")
     words = [f"--against={against}" if word.startswith("--against=") else word
              for word in sys.argv[1:] if not re.match(paths, word)]
@@ -167,29 +165,23 @@ def _measure(options: argparse.Namespace) -> list[str]:
     results.append(options.results, _facts(options, sides, peers) | {"missing": missing})
     session = Session(options, Place(options.dir.resolve(), options.base_port), sides, peers)
     session.tell(f"the results go to {options.results}")
+    rounds = options.rounds
     for name, function in RUNS.items():
         if name in options.runs and ("quorum" in options.systems or name in PEERS_OF):
             session.round = 1
+            # The page has one round of goodput, because each begins with a long search.
+            options.rounds = 1 if options.save and name == "goodput" else rounds
             with session.attempt(name):
                 function(session)
     return session.failures
 
 
 def _save(measured: list[Run]) -> None:
-    texts = {page: page.read_text("utf-8") for page in (PAGE, README)}
-    measured = pages.published("".join(texts.values()), measured)
-    pages.require_complete(measured, flags.SAVED_ROUNDS_MIN)
-    for name, parts in pages.partial("".join(texts.values()), measured).items():
-        print(f"dev: the table {name} is not saved, because it lacks {', '.join(parts)}",
-              file=sys.stderr)
-    saved = {page: pages.save(text, measured) for page, text in texts.items()}
-    for page, text in saved.items():
-        if text != texts[page]:
-            page.write_text(text, "utf-8")
-            print(f"dev: saved in {page}", file=sys.stderr)
-    for name, draw in CHARTS.items():
-        if picture := draw(measured):
-            PAGE.with_name(name).write_text(picture, "utf-8")
+    measured = [run for run in measured if run["system"] != "against"]
+    texts = pages.fill([page.read_text("utf-8") for page in (PAGE, README)], measured)
+    for path, text in zip((PAGE, README, CHART), (*texts, chart.draw(measured)), strict=True):
+        path.write_text(text, "utf-8")
+        print(f"dev: saved in {path}", file=sys.stderr)
 
 
 def main() -> int:
@@ -197,6 +189,7 @@ def main() -> int:
     for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
         # Leaving the `with` statements ends the servers.
         signal.signal(number, lambda received, _: sys.exit(128 + received))
+    failures: list[str] = []
     try:
         failures = [] if options.report else _measure(options)
         measured = results.read(options.results)
@@ -206,7 +199,7 @@ def main() -> int:
         if failures:
             failures.append(f"measure the missing rows with --results={options.results}")
     except (Failure, OSError) as failure:
-        failures = [str(failure)]
+        failures.append(str(failure))
     for text in failures:
         print(f"dev: {text}", file=sys.stderr)
     return 1 if failures else 0

@@ -7,27 +7,31 @@ import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+import page_rows
 from cases import ALL_CASES, CASES, selected
 from clusters import OPEN_CALLS_MAX, Load
 from goodput import CALLS
 from processes import Run
-from producer_cases import LIBRARIES
+from producer_cases import LIBRARIES, RTT_MS
 from troubles import TROUBLES
 
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
-DEFAULT_RUNS = ("writers", "kills", "many", "relayed", "tables", "overload")
-OTHER_RUNS = ("load", "syncs", "instructions", "lead", "far", "replays", "backups", "keys",
-              "leases", "locks", "disks", "outages", "history", "goodput", "producers", "consumers")
+DEFAULT_RUNS = tuple(page_rows.RUNS)
+OTHER_RUNS = ("load", "syncs", "instructions", "lead", "tables", "relayed", "overload", "replays",
+              "backups", "disks", "outages", "history")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # Each saved figure is the median of at least so many rounds.
 SAVED_ROUNDS_MIN = 3
 # The value of each flag without and with --quick.
-DEFAULTS = {"seconds": (10, 1), "kafka_warmup": (60, 5), "kills": (0, 2),
+DEFAULTS = {"seconds": (10, 1), "kafka_warmup": (150, 5), "kills": (0, 2),
             "many": (10_000, 1000), "settle": (10, 2),
             "backups": (1000, 100), "records": (1_000_000, 20_000),
-            "keys": (1_000_000, 20_000), "trouble_seconds": (600, 10)}
+            "keys": (1_000_000, 20_000), "trouble_seconds": (600, 10),
+            "rtt_ms": ([2, RTT_MS], [RTT_MS])}
+# The values that differ for the rows of the page.
+PAGE_DEFAULTS = {"seconds": 2, "kills": 3, "settle": 5, "records": 300_000, "rtt_ms": [RTT_MS]}
 EXAMPLES = """\
-  ./dev bench --save                      the default runs, saved in docs/benchmarks.md
+  ./dev bench --save                      measures and rewrites docs/benchmarks.md
   ./dev bench --quick                     short runs, whose figures are only rough
   ./dev bench --bin=NEW --against=OLD --load=client=producer,outstanding=16
                                           one load for two folders of programs, in turns
@@ -38,6 +42,9 @@ EXAMPLES = """\
   ./dev bench --results=FILE --runs=writers --systems=etcd
                                           measures some rows of FILE again
   ./dev bench --results=FILE --report     the report of FILE, without measuring
+
+With --save, or without --runs, only the cases of that page are measured, and the defaults are
+--seconds=2 --kills=3 --settle=5 --records=300000 --rtt-ms=60.
 
 Close other programs first. The report says how much CPU time they have used."""
 
@@ -83,7 +90,7 @@ def _round_trips(text: str) -> list[int]:
 
 
 def _partition_counts(text: str) -> list[int]:
-    return sorted(set(map(int, _names(("1", "16", "100", "1000"))(text))))
+    return sorted(set(map(int, _names(("1", "100", "1000"))(text))))
 
 
 def _load(text: str) -> Load:
@@ -117,14 +124,14 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--seconds", type=_seconds, metavar="S", help="measured time of each load (default 10)")
     add("--warmup", type=_seconds, default=0.3, metavar="S", help="time before it (default 0.3)")
     add("--kafka-warmup", type=_seconds, metavar="S",
-        help="load on Kafka before the first round (default 60)")
-    add("--writers-on", type=_partition_counts, default="1,16,100,1000", metavar="LIST",
+        help="load on Kafka before the first round (default 150)")
+    add("--writers-on", type=_partition_counts, default="1,100,1000", metavar="LIST",
         help="the loads of writers, by their partitions (default %(default)s)")
     add("--shapes", type=_shapes, default="1,16,100,1000,1x100,16x100", metavar="LIST",
         help="OUTSTANDINGxRECORDS of the run load (default %(default)s)")
     add("--single", dest="shapes", action="store_const", const=[(1, 1)], help="--shapes=1x1")
-    add("--rtt-ms", type=_round_trips, default="2,60", metavar="LIST",
-        help="round-trip times between the nodes in far (default %(default)s)")
+    add("--rtt-ms", type=_round_trips, metavar="LIST",
+        help="round-trip times between the nodes in far (default 2,60)")
     add("--fsync-ms", type=_whole(0, 100), default=2, metavar="N",
         help="added to each fsync in far (default %(default)s)")
     add("--cases", type=_names(ALL_CASES), default=[], metavar="LIST",
@@ -188,8 +195,8 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         help="each result is appended here (default: a new file in --dir)")
     add("--report", action="store_true", help="only makes the report of --results")
     add("--save", action="store_true",
-        help="also writes the charts, and each table of docs/benchmarks.md and README.md whose "
-             "cases were all measured. It refuses a figure that lacks those of its peers")
+        help="also writes the chart and all tables of docs/benchmarks.md and README.md. It writes "
+             "nothing while --results lacks one of their figures")
     options = parser.parse_args(arguments)
     if options.report and not options.results:
         parser.error("--report needs --results=FILE")
@@ -200,9 +207,13 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     if options.save and (options.quick or fewest < SAVED_ROUNDS_MIN):
         parser.error(f"--save needs --rounds and --kills of at least {SAVED_ROUNDS_MIN}, and does "
                      "not go with --quick")
+    defaults: Run = {name: values[options.quick] for name, values in DEFAULTS.items()}
+    is_page = options.save or not (options.runs or options.load)
+    if is_page and not options.quick:
+        defaults |= PAGE_DEFAULTS
     options.runs = ["pair"] if options.load else options.runs or DEFAULT_RUNS
-    options.cases = selected(options.cases)
-    for name, values in DEFAULTS.items():
+    options.cases = selected(options.cases, page_rows.RUNS if is_page else CASES)
+    for name, value in defaults.items():
         if getattr(options, name) is None:
-            setattr(options, name, values[options.quick])
+            setattr(options, name, value)
     return options

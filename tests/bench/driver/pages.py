@@ -1,114 +1,101 @@
-"""Puts measured sections into a page, between their two markers. All other text stays.
+"""Puts the measured tables into the pages, each between its two markers. All other text stays.
 
-A page compares Quorum only with its peers. So it never gets the runs of --against, and no figure
-without those of the peers beside it. A section is replaced only as a whole, so that no old row
-stands among new ones.
+Either all tables are replaced or none, so that no old row stands among new ones.
 """
 
 import re
 import textwrap
 from collections.abc import Iterator, Sequence
 
-import report
-import report_keys
-from clusters import PEERS, Load
+from clusters import PEERS
+from options import SAVED_ROUNDS_MIN
+from page_rows import ALL, SUMMARY, TABLES, Row
 from processes import Failure, Run
-from producer_cases import LOADS
-from tables import NAMES, part
-from writers import PLAYERS
+from tables import NAMES, RATE, cell, marked, median, table
 
 END = "<!-- end -->"
+# These flags select what is measured, and do not change how.
+_SELECTION = r" --(against|runs|cases|systems|writers-on|libraries)[= ]\S+"
 
 
-def _shown(pages: str) -> dict[str, set[str]]:
-    """The parts of each section that the pages have."""
-    return {name: set(parts.split()) for name, _, parts, _ in report.SECTIONS
-            if f"<!-- measured: {name} -->" in pages}
+def _group(runs: Sequence[Run], row: Row, system: str) -> list[Run]:
+    wanted = row.ours if system == "quorum" else row.theirs or row.ours
+    return [run for run in runs if run["system"] == system
+            and wanted.items() <= (run | run.get("load", {})).items()]
 
 
-def published(pages: str, runs: Sequence[Run]) -> list[Run]:
-    shown = set().union(*_shown(pages).values())
-    return [run for run in runs if run["system"] != "against" and part(run) in shown]
+def _gaps(runs: Sequence[Run]) -> Iterator[str]:
+    for name, rows in TABLES.items():
+        rounds = 1 if name == "goodput" else SAVED_ROUNDS_MIN
+        for row in rows:
+            for system in ("quorum", *row.peers):
+                if (count := len(_group(runs, row, system))) < rounds:
+                    yield f"{name}: {NAMES[system]} has {count} of {rounds} rounds for {row.ours}"
 
 
-def partial(pages: str, runs: Sequence[Run]) -> dict[str, list[str]]:
-    """The sections of which only some parts were measured, with the parts that they lack."""
-    measured = set(map(part, runs))
-    return {name: sorted(parts - measured) for name, parts in _shown(pages).items()
-            if parts & measured and parts - measured}
+def _rivals(runs: Sequence[Run], row: Row) -> dict[str, float]:
+    """The figures of the peers that also fsync."""
+    return {peer: median(_group(runs, row, peer), row.figure) for peer in row.peers
+            if peer in PEERS and _cell(runs, row, peer) != "-"}
 
 
-def _systems_beside(run: Run) -> Sequence[str]:
-    """The systems that the page shows beside a run."""
-    if part(run) == "writers":
-        players = PLAYERS[Load(**run["load"] | {"client": "append"})]
-        return ["quorum", "kafka", *(name for name in PEERS if name in players)]
-    if part(run) == "kills":
-        return ["quorum", *PEERS]
-    if part(run) == "backlog":
-        return ["quorum", "nats"] if run["run"] == "go_consume" else []
-    if run["run"] == "producers":
-        return ["quorum", "kafka"] if LOADS[part(run)].has_kafka else []
-    if part(run) == "far":
-        client = run.get("load", {}).get("client")
-        has_etcd = run["case"] == "catchup" or client in ("append", "read")
-    else:
-        has_etcd = any(row.has_etcd and row.kind == run["run"] for row in report_keys.ROWS)
-    return ["quorum", "etcd"] if has_etcd else []
+def _cell(runs: Sequence[Run], row: Row, system: str) -> str:
+    if system not in ("quorum", *row.peers):
+        return "-"
+    group = _group(runs, row, system)
+    text = cell(group, row.figure, row.digits)
+    if system != "quorum" or text == "-":
+        return text
+    return marked(median(group, row.figure), _rivals(runs, row).values(), row.figure, row.digits)
 
 
-def _gaps(runs: Sequence[Run], rounds_min: int) -> Iterator[str]:
-    rows: dict[str, list[Run]] = {}
-    for run in runs:
-        # These fields tell apart the rows of a part.
-        fields = [run.get(name) for name in ("run", "case", "rtt_ms", "frozen", "tables", "readers",
-                                             "mark", "disk")]
-        shape = run.get("load", {}) | {"client": ""}
-        rows.setdefault(str([part(run), fields, shape]), []).append(run)
-    for row in rows.values():
-        for system in set(_systems_beside(row[0])) - {run["system"] for run in row}:
-            yield f"{part(row[0])} lacks {NAMES[system]}"
-        rounds: dict[tuple[str, str, int], set[int]] = {}
-        for run in row:
-            rounds.setdefault((run["row"], run["system"], run.get("timeout_ms", 0)),
-                              set()).add(run["round"])
-        yield from (f"{name} has fewer than {rounds_min} rounds"
-                    for (name, _, _), seen in rounds.items() if len(seen) < rounds_min)
+def _table(runs: Sequence[Run], rows: Sequence[Row]) -> list[str]:
+    systems = ["quorum", *(peer for peer in ALL if any(peer in row.peers for row in rows))]
+    return table(["", *(NAMES[system] for system in systems)],
+                 ([row.label.format_map(_group(runs, row, "quorum")[0]),
+                   *(_cell(runs, row, system) for system in systems)] for row in rows))
 
 
-def require_complete(runs: Sequence[Run], rounds_min: int) -> None:
-    if gaps := sorted(set(_gaps(runs, rounds_min))):
-        raise Failure(f"nothing is saved, because {'; '.join(gaps)}. Measure these rows with the "
-                      "same --results")
+def _summary(runs: Sequence[Run]) -> list[str]:
+    def cells(row: Row) -> list[str]:
+        rivals = _rivals(runs, row)
+        best = (max if row.figure == RATE else min)(rivals, key=rivals.__getitem__)
+        return [row.label, _cell(runs, row, "quorum"), _cell(runs, row, best), NAMES[best]]
+
+    return table(["", "Quorum", "best rival that also fsyncs", "its name"], map(cells, SUMMARY))
 
 
-def _setup(name: str, runs: Sequence[Run]) -> str:
-    """The commands, the versions and the machine of a section."""
+def _setup(runs: Sequence[Run]) -> list[str]:
     facts = [run["facts"] for run in runs]
-    if len({(one["versions"]["quorum"], one["machine"]) for one in facts}) > 1:
-        raise Failure(f"nothing is saved, because the rows of {name} are from different builds or "
-                      "machines. Measure them with a new --results")
-    commands = (re.sub(r" --(against|systems)[= ]\S+", "", one["command"]) for one in facts)
-    versions = (f"{title} {run['facts']['versions'][system].split()[0]}"
-                for system, title in NAMES.items() for run in runs
-                if run["system"] == system and system in run["facts"]["versions"])
-    lines = [f"* `{command}`" for command in dict.fromkeys(commands)]
-    return "\n".join([textwrap.fill(f"{', '.join(dict.fromkeys(versions))}; {facts[0]['machine']}:",
-                                    140), "", *lines])
+    setups = {(one["versions"]["quorum"], one["machine"], re.sub(_SELECTION, "", one["command"]))
+              for one in facts}
+    if len(setups) > 1:
+        raise Failure("nothing is saved, because the rows are from different builds, machines or "
+                      f"flags: {sorted(setups)}. Measure them with a new --results")
+    (_, machine, command), = setups
+    versions = {name: text.split()[0] for one in facts for name, text in one["versions"].items()}
+    systems = ", ".join(f"{NAMES[name]} {versions[name]}" for name in ("quorum", *PEERS))
+    return textwrap.wrap(f"`{command}` measured all figures, with {systems}, on {machine}.", 140,
+                         break_on_hyphens=False)
 
 
-def save(page: str, runs: Sequence[Run]) -> str:
-    """Replaces the sections that these published runs fill."""
-    texts = {section.name: section.text for section in report.sections(runs)}
-    shown, lacking = _shown(page), partial(page, runs)
+def _warmup(runs: Sequence[Run]) -> list[str]:
+    kafka = [run for run in runs if "tuning" in run]
+    return [f"Kafka warmed up for {kafka[0]['warmup_seconds']:g} s. In the median load, its JIT "
+            f"compilers still used {100 * median(kafka, 'compiler_cpu_share'):.0f} % of a core."]
 
-    def replaced(found: re.Match[str]) -> str:
-        marker, name = found.groups()
-        if name not in texts or name in lacking:
-            return found[0]
-        setup = _setup(name, [run for run in runs if part(run) in shown[name]])
-        # The README leaves the setup to docs/benchmarks.md.
-        return "\n\n".join([marker, texts[name], *[setup] * (name != "summary"), END])
 
+def fill(pages: Sequence[str], runs: Sequence[Run]) -> list[str]:
+    """Returns the new text of each page."""
+    if gaps := list(dict.fromkeys(_gaps(runs))):
+        raise Failure("\n  ".join(["nothing is saved, because figures are missing. Measure them "
+                                   "with --save, --runs and the same --results:", *gaps]))
+    sections = {name: _table(runs, rows) for name, rows in TABLES.items()}
+    sections |= {"summary": _summary(runs), "setup": _setup(runs), "warmup": _warmup(runs)}
     # A section whose end marker is lost must not take the next section with it.
-    return re.sub(rf"(?s)(<!-- measured: (\w+) -->)(?:(?!<!-- measured: ).)*?{END}", replaced, page)
+    pattern = re.compile(rf"(?s)(<!-- measured: (\w+) -->)(?:(?!<!-- measured: ).)*?{END}")
+    if wrong := {name for page in pages for _, name in pattern.findall(page)} ^ set(sections):
+        raise Failure(f"nothing is saved, because the markers of {', '.join(sorted(wrong))} are "
+                      "missing or unknown. Correct them, and use --results, --report and --save")
+    return [pattern.sub(lambda found: "\n".join([found[1], "", *sections[found[2]], "", END]), page)
+            for page in pages]

@@ -18,7 +18,6 @@ class Case:
     title: str
     load: Load
     rtt_ms: int = 0
-    has_kafka: bool = True
 
 
 # Heavy loads come last, because they leave work behind.
@@ -30,8 +29,8 @@ LOADS = {
     "far-paced": Case(f"{RTT_MS} ms, 200 appends/s", Load(outstanding=OPEN_CALLS_MAX, rate=200),
                       RTT_MS),
     "far-spread": Case(f"{RTT_MS} ms, 1,000 writers on 100 partitions",
-                       Load(outstanding=1000, partitions=100), RTT_MS, has_kafka=False),
+                       Load(outstanding=1000, partitions=100), RTT_MS),
     "far-deep": Case(f"{RTT_MS} ms, 20,000 records outstanding", DEEP, RTT_MS),
-    "burst": Case(f"{BURST.records:,} records at once over 0.5 Mbit/s", BURST, has_kafka=False),
+    "burst": Case(f"{BURST.records:,} records at once over 0.5 Mbit/s", BURST),
 }
 PRODUCER_CASES = (*LOADS, "far-undo")

@@ -1,5 +1,6 @@
-"""The run `producers`: the producers of Go, Java and Python beside Kafka's, on loopback and with a
-round-trip time between the nodes. All have their default settings, except for Kafka's tuning."""
+"""The run `producers`: the producers of Go, Java and Python with their default settings, on
+loopback and with a round-trip time between the nodes. Kafka's is in `writers`, which warms it up.
+"""
 
 import contextlib
 import json
@@ -13,10 +14,8 @@ from datetime import UTC, datetime
 import clients
 import lead
 import libraries
-import runs
-import writers
-from clusters import Cluster, Kafka, KafkaTuning, Load, Quorum
-from far_clusters import PORTS_EACH, Delays, FarKafka, FarQuorum
+from clusters import Cluster, Load, Quorum
+from far_clusters import PORTS_EACH, Delays, FarQuorum
 from processes import Failure, Process, Run
 from producer_cases import BURST, DEEP, LOADS, NARROW_BYTES_PER_SECOND, RTT_MS, Case
 from session import Session
@@ -183,29 +182,6 @@ class Bench:
                         "run": f"far_{verb}", "keys": keys, "seconds": seconds},
                         f": {verb}, {seconds:.1f} s")
 
-    def kafka(self, rtt_ms: int) -> None:
-        cases = {name: case for name, case in self.cases(rtt_ms).items() if case.has_kafka}
-        if not cases:
-            return
-        kafka = Kafka("kafka", self.session.peers["kafka"], self.session.place)
-        if rtt_ms:
-            kafka = FarKafka("kafka", kafka.tools, kafka.place)
-            kafka.delays = self.delays
-        with kafka:
-            if rtt_ms:
-                # The link limits these loads, so slow code matters less.
-                kafka.load(DEEP, 0, self.options.kafka_warmup / 4)
-            else:
-                runs.warm_kafka(self.session, kafka)
-            for name, case in cases.items():
-                load = replace(case.load, client="kafka")
-                # Five requests in flight are Kafka's default.
-                kafka.tuning = (KafkaTuning(in_flight=5) if load.rate or load.outstanding == 1 else
-                                writers.tune(self.session, kafka, load))
-                for _ in self.session.turns([kafka]):
-                    self.note(name, kafka, "java",
-                              kafka.load(load, _warmup(case, "java"), self.options.seconds))
-
 
 def _quorumctl(cluster: Quorum, line: str) -> tuple[float, str]:
     """Runs the quorumctl of the cluster's side. Returns its time and its output."""
@@ -222,15 +198,11 @@ def _quorumctl(cluster: Quorum, line: str) -> tuple[float, str]:
 def producers(session: Session) -> None:
     bench, cases = Bench(session), session.options.cases
     lead.build_go("tests/integration/harness/slow_link.go", session.place.folder / "slow_link")
-    if "quorum" in session.options.systems:
-        bench.build()
-        for rtt_ms in (0, RTT_MS):
-            with session.attempt(f"producers, {rtt_ms} ms"):
-                bench.loads(rtt_ms)
-        for name, work in (("burst", bench.burst), ("far-undo", bench.undo)):
-            if name in cases:
-                with session.attempt(f"producers, {name}"):
-                    work()
-    for rtt_ms in (0, RTT_MS) if "kafka" in session.peers else ():
-        with session.attempt(f"producers, kafka, {rtt_ms} ms"):
-            bench.kafka(rtt_ms)
+    bench.build()
+    for rtt_ms in (0, RTT_MS):
+        with session.attempt(f"producers, {rtt_ms} ms"):
+            bench.loads(rtt_ms)
+    for name, work in (("burst", bench.burst), ("far-undo", bench.undo)):
+        if name in cases:
+            with session.attempt(f"producers, {name}"):
+                work()

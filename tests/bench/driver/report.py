@@ -3,7 +3,6 @@
 import textwrap
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from functools import partial
 
 import report_consumers
 import report_disk
@@ -11,10 +10,9 @@ import report_far
 import report_goodput
 import report_history
 import report_keys
-import report_page
+import report_log
 import report_producers
-import report_summary
-from cases import CASES, FAULT_CASES, KEY_CASES
+from cases import CASES
 from processes import Run
 from tables import (
     NAMES,
@@ -45,7 +43,6 @@ Figures = Sequence[tuple[str, str, int]]
 @dataclass(frozen=True)
 class Section:
     name: str
-    # Without a title, only a page shows the section.
     title: str
     text: str
 
@@ -106,30 +103,25 @@ def _syncs(runs: Sequence[Run]) -> list[str]:
         for who, (run, *_) in by_player(runs).items()))
 
 
-# The parts in each table of report_keys.py.
-_PARTS = {"keys": " ".join(KEY_CASES),
-          "leases": " ".join(CASES["leases"]),
-          "faults": " ".join([*FAULT_CASES, "owner", *CASES["outages"]]),
-          "locks": " ".join(CASES["locks"]), "links": "traffic"}
+_COMPARED = [*CASES["keys"], *CASES["leases"], *CASES["outages"], *CASES["locks"], "owner",
+             "traffic"]
 # The name of each section, its title, its parts, and the function for its lines.
 SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] = [
     ("pair", "The load", "pair", _pair),
-    ("writers", "Writers", "writers", report_page.writers),
-    ("method", "Method of the writers", "writers", report_page.method),
-    ("ratios", "Ratios", "writers", report_page.ratios),
+    ("writers", "Writers", "writers", report_log.writers),
+    ("method", "Method of the writers", "writers", report_log.method),
+    ("ratios", "Ratios", "writers", report_log.ratios),
     ("load", "Throughput and latency", "load", _throughput),
-    ("kills", "Failover", "kills", report_page.kills),
+    ("kills", "Failover", "kills", report_log.kills),
     ("far", "Zones and regions", "far", report_far.lines),
-    ("costs", "Costs", "many tables relayed overload disks replays backups", report_page.costs),
-    *((name, "", parts, partial(report_keys.page_lines, name)) for name, parts in _PARTS.items()),
-    ("comparison", "Comparison", " ".join(_PARTS.values()), report_keys.comparison),
+    ("costs", "Costs", "many tables relayed overload", report_log.costs),
+    ("comparison", "Comparison", " ".join(_COMPARED), report_keys.comparison),
     ("disks", "Slow and full disks", "disks", report_disk.disks),
     ("replays", "Replays from disk", "replays", report_disk.replays),
     ("backups", "Frequent backups", "backups", report_disk.backups),
     ("history", "History", "history-calls history-idle history-watcher", report_history.costs),
     ("undo", "Undo", "undo", report_history.undo),
     ("goodput", "Overload", " ".join(CASES["goodput"]), report_goodput.lines),
-    ("summary", "", "writers kills calls", report_summary.lines),
     ("producers", "Producers", " ".join(CASES["producers"]), report_producers.lines),
     ("gains", "Ratios of the producers", " ".join(CASES["producers"]), report_producers.ratios),
     ("consumers", "Consumers", " ".join(CASES["consumers"]), report_consumers.lines),
@@ -189,4 +181,4 @@ def sections(runs: Sequence[Run]) -> list[Section]:
 
 
 def render(measured: Sequence[Section]) -> str:
-    return "".join(f"\n## {one.title}\n\n{one.text}\n" for one in measured if one.title)
+    return "".join(f"\n## {one.title}\n\n{one.text}\n" for one in measured)

@@ -1,6 +1,6 @@
 """The sections of the report for the runs `replays`, `backups` and `disks`."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
 from processes import Run
 from tables import by_player, median, number, of_kind, spread, table
@@ -78,22 +78,3 @@ def backups(runs: Sequence[Run]) -> list[str]:
     return table(_header([f"run {mark:,}" for mark in marks]), [
         _row("files", groups, "files", 0), _row("time, ms", groups, "ms", 0),
         _row("size, MB", groups, "mb", 1)])
-
-
-def costs(runs: Sequence[Run]) -> Iterator[tuple[str, str]]:
-    """The rows of these runs in the table of costs."""
-    for disk in dict.fromkeys(run["disk"] for run in of_kind(runs, "disks")):
-        group = of_kind(runs, "disks", disk=disk)
-        elections, errors = (max(run[name] for run in group) for name in ("elections", "errors"))
-        yield (f"saturated disks, {disk}", f"{median(group, 'mb_per_second'):.1f} MB/s, "
-                                           f"{elections:.0f} elections, {errors} failed appends")
-    for count, group in _by(of_kind(runs, "readers"), "readers").items():
-        errors = sum(run["errors"] + run["reader_errors"] for run in group)
-        yield (f"{count:,} readers replay from disk",
-               f"{median(group, 'mb_per_second'):.0f} MB/s in all, {errors} failures")
-    if starts := of_kind(runs, "cold_start"):
-        yield (f"start with {starts[0]['partitions']:,} partitions and a cold page cache",
-               f"{median(starts, 'seconds'):.2f} s")
-    for mark, group in list(_by(of_kind(runs, "backup"), "mark").items())[-1:]:
-        yield (f"backup {mark:,} of a series, ten small partitions",
-               f"{median(group, 'ms'):.0f} ms, {median(group, 'files'):.0f} files")

@@ -6,7 +6,6 @@ from far_cases import BULK_MB_PER_SECOND, COMMITS, RATES
 from processes import Run
 from tables import NAMES, P99_SAMPLES_MIN, marked, median, number, of_kind, table
 
-CHART = "latency.svg"
 # A system that carries less than this share of the bulk load has an easier case.
 BULK_SHARE_MIN = 0.8
 # The title, the case and the figure of each row below the latencies.
@@ -86,8 +85,6 @@ def lines(runs: Sequence[Run]) -> Iterator[str]:
     names = systems(runs)
     pairs = [(a, b) for a, b in RATIOS if a in names and b in names]
     columns = [*names.values(), *(f"{names[a]} / {names[b]}" for a, b in pairs)]
-    if of_kind(runs, "far"):
-        yield from (f"![Commit latency of each system, as a multiple of the floor]({CHART})", "")
     for rtt in sorted({run["rtt_ms"] for run in runs}):
         header = f"{rtt} ms"
         if floor := floors(runs).get(rtt):

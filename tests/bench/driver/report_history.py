@@ -1,6 +1,6 @@
 """The tables of the run `history`."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from statistics import fmean, median
 
 from history import MISSED_WRITES, TOPICS, UNDONE_BYTES
@@ -10,7 +10,7 @@ from tables import RATE, cell, figure, number, of_kind, table
 
 # A label, a kind of run, its figure, the digits, and how its rounds combine. Compactions and timers
 # hit only some rounds, so a median would miss them.
-_ROWS = [
+_ROWS: list[tuple[str, str, str, int, Callable[[list[float]], float]]] = [
     (f"Puts/s, {MANY_CALLERS} callers", "put", RATE, 0, median),
     (f"Gets/s, {MANY_CALLERS} callers", "get", RATE, 0, median),
     ("bytes that compaction writes for each Put", "compaction", "bytes", 0, fmean),

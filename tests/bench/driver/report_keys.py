@@ -1,4 +1,4 @@
-"""The tables that have one figure in each row, beside etcd's: keys, locks, faults and so on."""
+"""The table that has one figure in each row, beside etcd's: keys, locks, faults and so on."""
 
 import statistics
 from collections.abc import Callable, Iterator, Sequence
@@ -9,7 +9,7 @@ from leases import ABANDONED_TTL, FAULTS, HOLDER_TTL, HOLDERS
 from lock_turns import FAR_MS, RELEASES
 from outages import CALLERS_OF, OPEN_RATE, SHORT_SILENCE_MS, SILENCES
 from processes import Run
-from tables import RATE, cell, figure, marked, number, of_kind, part, player, table
+from tables import RATE, cell, figure, number, of_kind, player, table
 from troubles import TROUBLES
 
 
@@ -22,7 +22,6 @@ class Row:
     digits: int = 0
     # A median would hide the failures of one round.
     combine: Callable[[list[float]], float] = statistics.median
-    has_etcd: bool = True
 
     def value(self, runs: Sequence[Run], system: str) -> float | None:
         group = of_kind(runs, self.kind, system=system)
@@ -34,11 +33,6 @@ class Row:
         first = of_kind(runs, self.kind)[0]
         count = len(of_kind(runs, self.kind, system=first["system"]))
         return self.label.format_map(first | {"count": count})
-
-    def cells(self, runs: Sequence[Run]) -> list[str]:
-        """Those of Quorum and of etcd."""
-        ours, theirs = self.value(runs, "quorum"), self.value(runs, "etcd")
-        return [marked(ours, [theirs], self.figure, self.digits), number(theirs, self.digits)]
 
 
 def _longest_life(lives: list[float]) -> float:
@@ -55,9 +49,9 @@ def _silence_rows(silence: str, label: str) -> list[Row]:
     return [
         Row(f"{label}: next commit, ms", f"commit_{silence}", "ms"),
         Row(f"{label}: longest pause of stubs at a survivor, ms", f"stub_{silence}", "ms"),
-        Row(f"{label}: longest pause of the Go library, ms", f"go_{silence}", "ms", has_etcd=False),
+        Row(f"{label}: longest pause of the Go library, ms", f"go_{silence}", "ms"),
         Row(f"{label}: next commit with `--silence-timeout-ms={SHORT_SILENCE_MS}`, ms",
-            f"short_{silence}", "ms", has_etcd=False),
+            f"short_{silence}", "ms"),
         Row(f"{label}: failed or doubled Puts at {OPEN_RATE:,} a second, in {{count}} failovers",
             f"open_{silence}", "wrong", combine=sum)]
 
@@ -73,86 +67,69 @@ def _silence_details(silence: str, label: str) -> Iterator[Row]:
         yield Row(f"{label}, open loop: {name}", f"open_{silence}", name, combine=sum)
 
 
-# The rows of the page, by their section.
-TABLES = {
-    "keys": [
-        *RATES,
-        *(Row(f"{verb}s/s with TLS and ACLs / without, {MANY_CALLERS} callers",
-              f"tls_{verb.lower()}", "ratio", 2, has_etcd=False) for verb in ("Put", "Get")),
-        Row("conditional Put, p50 ms", "update", "p50_ms", 2),
-        Row(f"the same, {CALLERS} callers on distinct keys, ms per update", "updates",
-            "ms_per_call", 3),
-        Row(f"the same, {CALLERS} callers on one key, ms per update", "contend", "ms_per_call", 2),
-        Row("List of 100 among {keys:,} keys, p50 ms", "list", "p50_ms", 2),
-        Row(f"Watch, p99 ms, {WATCHERS:,} on distinct keys", f"watch_{WATCHERS}", "p99_ms", 1),
-        Row(f"Watch, p50 ms, last of {WATCHERS:,} on one key", "fan_out", "p50_ms", 1),
-        Row("the same at two writes a second", "rare_fan_out", "p50_ms", 1),
-        Row("Watch, p99 ms, {watchers:,} on distinct keys", "watch_many", "p99_ms", 1),
-        Row("Get among {keys:,} keys, p50 ms", "get", "p50_ms", 2),
-        Row("failover to a Get among {keys:,} keys, ms", "failover", "ms"),
-        Row("the leader's RSS, bytes per key", "get", "rss_per_key"),
-        Row("`--table-memory`, bytes per key", "table", "table_per_key", has_etcd=False),
-        Row(f"records/s, {APPENDERS:,} callers with an Append each", "own_appends", RATE,
-            has_etcd=False),
-        Row(f"records/s, {APPENDERS:,} callers, a stub that batches", "shared_appends", RATE,
-            has_etcd=False)],
-    "leases": [
-        Row("acquire and release a lock, p50 ms", "lock", "p50_ms", 2),
-        Row("CPU µs of a renewal", "renew", "cpu_us"),
-        Row(f"renewals/s, {MANY_CALLERS} callers", "renewals", RATE),
-        Row("renewal beside an import into another topic, p99 ms", "import_0", "p99_ms", 1),
-        Row(f"the same with {WATCHERS:,} watchers there", f"import_{WATCHERS}", "p99_ms", 1),
-        Row(f"renewal beside {WATCHERS:,} watchers of one busy key, p99 ms",
-            f"broadcast_{WATCHERS}", "p99_ms", 1),
-        Row("deadline to the watcher's event, p99 ms", "expire", "p99_ms", 1),
-        Row("expiry of {keys:,} keys at once, ms", "mass", "ms"),
-        *(Row(f"of {HOLDERS:,} locks with a TTL of {HOLDER_TTL} s, lost when the leader is {fault}",
-              fault, "lost", combine=max) for fault in FAULTS),
-        Row(f"longest life of a key with a TTL of {ABANDONED_TTL} s and a new leader every "
-            f"{ABANDONED_TTL // 3} s, s", "abandoned", "life", combine=_longest_life),
-        Row("{partitions:,} idle partitions with leases, % of a core on the busiest node",
-            "idle_leases", "percent", 2, has_etcd=False)],
-    "locks": [
-        Row("one client that locks in a loop, ms per turn", "lock_free", "turn_ms", 2),
-        Row("{clients} such clients, ms per turn", "lock_crowd", "turn_ms", 1),
-        Row(f"two that hold for {{hold_ms}} ms, one {FAR_MS} ms away: the smaller share of turns",
-            "lock_far", "least_share", 2, combine=min),
-        Row("of {waiters} waiters, overtaken", "lock_order", "overtaken", combine=max,
-            has_etcd=False),
-        Row("the same through a killed leader", "lock_failover", "overtaken", combine=max,
-            has_etcd=False),
-        Row("delay behind a frozen waiter, ms", "lock_frozen", "first_ms", has_etcd=False),
-        *(Row(f"turns of a client of {version} / a new one's", f"lock_beside_{version}", "ratio", 2,
-              has_etcd=False) for version in RELEASES),
-        Row("of {locks} held locks, lost beside {waiters:,} waiters", "lock_waiters", "lost",
-            combine=max, has_etcd=False),
-        Row("the same under a write quota", "lock_quota", "lost", combine=max, has_etcd=False)],
-    "faults": [
-        *(Row(f"failed or doubled Puts of {CALLERS} callers at a follower, in {{count}} {fault}s "
-              "of the leader", f"survive_{fault}", "wrong", combine=sum)
-          for fault in ("kill", "freeze")),
-        Row(f"increments stored without their {CALLERS} callers knowing, "
-            "in {count} kills of their node",
-            "counter", "uncounted", combine=sum),
-        Row("longest pause of a Go library's watch when its node freezes, ms", "frozen_watch", "ms",
-            combine=max),
-        Row("`quorumctl put` whose first node is cut from its peers, ms", "cut", "put_ms",
-            has_etcd=False),
-        Row("`quorumctl get` in that state, ms", "cut", "get_ms", has_etcd=False),
-        Row("failures of these commands", "cut", "failed", combine=sum, has_etcd=False),
-        Row("start of a node at a new address until it is ready, ms", "moved", "ms",
-            has_etcd=False),
-        Row("`kill -9` of a Lead owner to its successor, ms", "lead_owner", "all_ms"),
-        *(row for silence in SILENCES.items() for row in _silence_rows(*silence)),
-        *(Row(f"elections in {{all_seconds:g}} s with {trouble.label}", f"trouble_{name}",
-              "elections", combine=sum) for name, trouble in TROUBLES.items())],
-    "links": [
-        Row("bytes between the nodes for each append of 256 bytes, at {rtt_ms} ms", "traffic",
-            "bytes")],
-}
-ROWS = [row for rows in TABLES.values() for row in rows]
-# Only the terminal shows these.
-DETAILS = [
+ROWS = [
+    *RATES,
+    *(Row(f"{verb}s/s with TLS and ACLs / without, {MANY_CALLERS} callers",
+          f"tls_{verb.lower()}", "ratio", 2) for verb in ("Put", "Get")),
+    Row("conditional Put, p50 ms", "update", "p50_ms", 2),
+    Row(f"the same, {CALLERS} callers on distinct keys, ms per update", "updates",
+        "ms_per_call", 3),
+    Row(f"the same, {CALLERS} callers on one key, ms per update", "contend", "ms_per_call", 2),
+    Row("List of 100 among {keys:,} keys, p50 ms", "list", "p50_ms", 2),
+    Row(f"Watch, p99 ms, {WATCHERS:,} on distinct keys", f"watch_{WATCHERS}", "p99_ms", 1),
+    Row(f"Watch, p50 ms, last of {WATCHERS:,} on one key", "fan_out", "p50_ms", 1),
+    Row("the same at two writes a second", "rare_fan_out", "p50_ms", 1),
+    Row("Watch, p99 ms, {watchers:,} on distinct keys", "watch_many", "p99_ms", 1),
+    Row("Get among {keys:,} keys, p50 ms", "get", "p50_ms", 2),
+    Row("failover to a Get among {keys:,} keys, ms", "failover", "ms"),
+    Row("the leader's RSS, bytes per key", "get", "rss_per_key"),
+    Row("`--table-memory`, bytes per key", "table", "table_per_key"),
+    Row(f"records/s, {APPENDERS:,} callers with an Append each", "own_appends", RATE),
+    Row(f"records/s, {APPENDERS:,} callers, a stub that batches", "shared_appends", RATE),
+    Row("acquire and release a lock, p50 ms", "lock", "p50_ms", 2),
+    Row("CPU µs of a renewal", "renew", "cpu_us"),
+    Row(f"renewals/s, {MANY_CALLERS} callers", "renewals", RATE),
+    Row("renewal beside an import into another topic, p99 ms", "import_0", "p99_ms", 1),
+    Row(f"renewal beside {WATCHERS:,} watchers of one busy key, p99 ms",
+        f"broadcast_{WATCHERS}", "p99_ms", 1),
+    Row("deadline to the watcher's event, p99 ms", "expire", "p99_ms", 1),
+    Row("expiry of {keys:,} keys at once, ms", "mass", "ms"),
+    *(Row(f"of {HOLDERS:,} locks with a TTL of {HOLDER_TTL} s, lost when the leader is {fault}",
+          fault, "lost", combine=max) for fault in FAULTS),
+    Row(f"longest life of a key with a TTL of {ABANDONED_TTL} s and a new leader every "
+        f"{ABANDONED_TTL // 3} s, s", "abandoned", "life", combine=_longest_life),
+    Row("{partitions:,} idle partitions with leases, % of a core on the busiest node",
+        "idle_leases", "percent", 2),
+    Row("one client that locks in a loop, ms per turn", "lock_free", "turn_ms", 2),
+    Row("{clients} such clients, ms per turn", "lock_crowd", "turn_ms", 1),
+    Row(f"two that hold for {{hold_ms}} ms, one {FAR_MS} ms away: the smaller share of turns",
+        "lock_far", "least_share", 2, combine=min),
+    Row("of {waiters} waiters, overtaken", "lock_order", "overtaken", combine=max),
+    Row("the same through a killed leader", "lock_failover", "overtaken", combine=max),
+    Row("delay behind a frozen waiter, ms", "lock_frozen", "first_ms"),
+    *(Row(f"turns of a client of {version} / a new one's", f"lock_beside_{version}", "ratio", 2)
+      for version in RELEASES),
+    Row("of {locks} held locks, lost beside {waiters:,} waiters", "lock_waiters", "lost",
+        combine=max),
+    Row("the same under a write quota", "lock_quota", "lost", combine=max),
+    *(Row(f"failed or doubled Puts of {CALLERS} callers at a follower, in {{count}} {fault}s "
+          "of the leader", f"survive_{fault}", "wrong", combine=sum)
+      for fault in ("kill", "freeze")),
+    Row(f"increments stored without their {CALLERS} callers knowing, "
+        "in {count} kills of their node",
+        "counter", "uncounted", combine=sum),
+    Row("longest pause of a Go library's watch when its node freezes, ms", "frozen_watch", "ms",
+        combine=max),
+    Row("`quorumctl put` whose first node is cut from its peers, ms", "cut", "put_ms"),
+    Row("`quorumctl get` in that state, ms", "cut", "get_ms"),
+    Row("failures of these commands", "cut", "failed", combine=sum),
+    Row("start of a node at a new address until it is ready, ms", "moved", "ms"),
+    Row("`kill -9` of a Lead owner to its successor, ms", "lead_owner", "all_ms"),
+    *(row for silence in SILENCES.items() for row in _silence_rows(*silence)),
+    *(Row(f"elections in {{all_seconds:g}} s with {trouble.label}", f"trouble_{name}",
+          "elections", combine=sum) for name, trouble in TROUBLES.items()),
+    Row("bytes between the nodes for each append of 256 bytes, at {rtt_ms} ms", "traffic",
+        "bytes"),
     Row("of {clients} clients, those without a turn in {turns}", "lock_crowd", "starved",
         combine=max),
     *(Row(f"{kind}: waiters that have failed", kind, "failed", combine=max)
@@ -172,12 +149,6 @@ DETAILS = [
     Row("CPU µs of an append as large as a renewal", "append", "cpu_us")]
 
 
-def page_lines(section: str, runs: Sequence[Run]) -> list[str]:
-    return table(["", "Quorum", "etcd", "case"],
-                 ([row.title(runs), *row.cells(runs), part(own[0])]
-                  for row in TABLES[section] if (own := of_kind(runs, row.kind))))
-
-
 def comparison(runs: Sequence[Run]) -> list[str]:
     """All rows, with Quorum's ratio to etcd and to the programs of --against."""
     others = {run["system"]: player(run) for run in runs if run["system"] in ("etcd", "against")}
@@ -189,4 +160,4 @@ def comparison(runs: Sequence[Run]) -> list[str]:
                   for value in theirs)]
 
     return table(["", "Quorum", *others.values(), *(f"/ {name}" for name in others.values())],
-                 (cells(row) for row in ROWS + DETAILS if of_kind(runs, row.kind)))
+                 (cells(row) for row in ROWS if of_kind(runs, row.kind)))

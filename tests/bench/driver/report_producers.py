@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from processes import Run
 from producer_cases import LIBRARIES, LOADS, RTT_MS
-from tables import RATE, marked, median, number, of_kind, player, table
+from tables import RATE, median, number, of_kind, player, table
 
 COMMANDS = {"far_undo": "undo", "far_delete": "delete --prefix"}
 
@@ -37,19 +37,17 @@ def _seconds(runs: Sequence[Run], kind: str, system: str) -> float | None:
 def _rows(runs: Sequence[Run]) -> Iterator[list[str]]:
     for title, case, figure, digits in _figures():
         ours = [_value(runs, case, figure, "quorum", library) for library in LIBRARIES]
-        kafka = _value(runs, case, figure, "kafka", "java")
-        if any(ours) or kafka:
-            yield [title, *(marked(one, [kafka], figure, digits) for one in ours),
-                   number(kafka, digits)]
+        if any(ours):
+            yield [title, *(number(one, digits) for one in ours)]
         if stub := _value(runs, case, figure, "quorum", "stub"):
-            yield [f"the same / a stub's {stub:.1f} ms", *(_ratio(one, stub) for one in ours), "-"]
+            yield [f"the same / a stub's {stub:.1f} ms", *(_ratio(one, stub) for one in ours)]
 
 
 def lines(runs: Sequence[Run]) -> list[str]:
     commands = ([f"`{words}` of {own[0]['keys']:,} keys", number(median(own, "seconds"), 1)]
                 for kind, words in COMMANDS.items()
                 if (own := of_kind(runs, kind, system="quorum")))
-    return [*table(["", *LIBRARIES.values(), "Kafka's Java"], _rows(runs)), "",
+    return [*table(["", *LIBRARIES.values()], _rows(runs)), "",
             *table([f"`quorumctl` at {RTT_MS} ms", "s"], commands)]
 
 

@@ -7,6 +7,7 @@ from xml.etree import ElementTree
 import chart
 import report
 from clusters import Load
+from runs import idle_costs
 
 FACTS = {"command": "./dev bench", "date": "2000-01-01", "machine": "a machine", "missing": [],
          "against": "0123abc", "versions": {"quorum": "1.0", "etcd": "3.7"}}
@@ -39,7 +40,7 @@ def rows_of(runs, name):
     return [[cell.strip() for cell in row] for row in rows[2:]]
 
 
-class PageTest(unittest.TestCase):
+class LogTest(unittest.TestCase):
     def test_each_figure_that_a_peer_beats_is_bold(self):
         runs = [load("quorum", 2000, "writers", p99_ms=9), load("etcd", 1000, "writers", p99_ms=3),
                 load("nats", 2500, "writers"), load("against", 9000, "writers", p50_ms=1)]
@@ -57,24 +58,23 @@ class PageTest(unittest.TestCase):
                          [["3.00", "-", "-", "1.50", "0.50", "-", "2.00"],
                           ["2.00", "-", "-", "-", "-", "-", "4.00"]])
 
-    def test_failovers_are_grouped_by_timeout_and_fault(self):
-        gaps = [(1000, False, 10), (1000, False, 30), (1000, True, 900), (750, True, 2100)]
-        runs = [{"run": "gap", "timeout_ms": timeout, "frozen": frozen, "next_commit_ms": ms}
-                for timeout, frozen, ms in gaps]
-        runs.append(runs[2] | {"system": "etcd", "next_commit_ms": 1100})
+    def test_failovers_are_grouped_by_system_and_fault(self):
+        runs = [{"run": "gap", "timeout_ms": 750, "frozen": frozen, "next_commit_ms": ms}
+                for frozen, ms in ((False, 10), (False, 30), (True, 900))]
+        runs.append(runs[2] | {"system": "etcd", "timeout_ms": 1000, "next_commit_ms": 1100})
         self.assertEqual([row[1:] for row in rows_of(runs, "kills")],
-                         [["750 (default)", "-", "**2,100**"], ["1,000", "20 (10-30)", "900"],
-                          ["1,000 (default)", "-", "1,100"]])
+                         [["750", "20 (10-30)", "900"], ["1,000", "-", "1,100"]])
 
     def test_idle_memory_excludes_that_of_an_empty_node(self):
         run = {"run": "many", "partitions": 1024, "created_and_led_ms": 1,
                "cpu_share_by_node": [0.01], "rss_mib_by_node": [29], "rss_mib_by_node_empty": [20]}
-        self.assertIn("1.00% of a core per node, 9.0 KiB per replica", text_of([run]))
+        self.assertIn("1.00% of a core per node, 9.0 KiB per replica",
+                      text_of([run | idle_costs(run)]))
 
     def test_each_cost_is_the_median_of_its_rounds(self):
         runs = [run for n in (1, 2, 9) for run in (
             {"run": "many", "partitions": 1024, "created_and_led_ms": 1000 * n,
-             "cpu_share_by_node": [n / 100], "rss_mib_by_node": [n], "rss_mib_by_node_empty": [0]},
+             "percent": n, "replica_kib": n},
             {"run": "tables", "shards": 5, "tables": True, "cpu_share": n / 100},
             {"run": "overload", "outstanding": 4, "limit_mib": 9, "peak_mib": n, "calls": n,
              "seconds": 1})]
@@ -97,39 +97,15 @@ class PageTest(unittest.TestCase):
         self.assertEqual([row[1:] for row in rows_of(runs, "method")],
                          [["Kafka", "4", "1", "2", "5"]])
 
-    def test_the_summary_compares_like_with_like_and_shows_the_losses(self):
-        full = {"outstanding": 1000}
-        runs = [load("quorum", 2500, "writers", full | {"client": "producer"}),
-                load("quorum", 1000, "writers", full), load("kafka", 2000, "writers", full),
-                load("kafka-no-fsync", 3000, "writers", full), load("nats", 1500, "writers", full),
-                load("etcd", 1200, "writers", full),
-                load("quorum", 2200, "put_64", part="calls"),
-                load("etcd", 900, "put_64", part="calls")]
-        runs += [{"run": "gap", "system": system, "timeout_ms": timeout, "frozen": True,
-                  "next_commit_ms": timeout + 100} for system, timeout in (
-                      ("quorum", 300), ("quorum", 750), ("etcd", 1000), ("etcd", 2000),
-                      ("nats", 4000))]
-        self.assertEqual([row[1:] for row in rows_of(runs, "summary")], [
-            ["2,200", "900", "etcd"], ["**1,000**", "1,500", "JetStream"],
-            ["2,500", "2,000", "Kafka"], ["850", "1,100", "etcd"]])
-
 
 class KeysTest(unittest.TestCase):
-    def cells(self, name, case, runs):
-        return [row[1:3] for row in rows_of([{"part": case} | run for run in runs], name)]
-
-    def test_a_lower_rate_and_a_longer_time_than_etcd_has_are_bold(self):
-        runs = [load(system, rate, kind)
-                for kind, ours in (("put_1", 500), ("get_1", 4000), ("updates", 4000),
-                                   ("contend", 500))
-                for system, rate in (("quorum", ours), ("etcd", 1000))]
-        self.assertEqual([row[0] for row in self.cells("keys", "calls", runs)],
-                         ["**500**", "4,000", "0.250", "**2.00**"])
+    def cells(self, case, runs):
+        return [row[1:3] for row in rows_of([{"part": case} | run for run in runs], "comparison")]
 
     def test_a_p99_needs_its_samples(self):
         runs = [load(system, rate, "watch_1000", watchers=1000, cpu_ratio=1)
                 for system, rate in (("quorum", 500), ("etcd", 499))]
-        self.assertEqual(self.cells("keys", "watchers", runs), [["4.0", "-"]])
+        self.assertEqual(self.cells("watchers", runs)[0], ["4.0", "-"])
 
     def test_the_terminal_has_the_ratios_to_etcd_and_to_other_programs(self):
         runs = [load(system, rate, "put_1", part="calls", load={})
@@ -141,11 +117,11 @@ class KeysTest(unittest.TestCase):
         runs = [{"run": "frozen", "lost": lost} for lost in (0, 7, 0)]
         runs += [{"run": "abandoned", "system": system, "life": life}
                  for system, life in (("quorum", 60), ("quorum", 66), ("etcd", 61), ("etcd", 0))]
-        self.assertEqual(self.cells("leases", "holders", runs), [["7", "-"], ["66", "no end"]])
+        self.assertEqual(self.cells("holders", runs), [["7", "-"], ["66", "no end"]])
 
     def test_the_errors_of_all_faults_are_added(self):
         runs = [{"run": "counter", "uncounted": n, "failed": 0} for n in (0, 2, 0, 1, 0)]
-        self.assertEqual(self.cells("faults", "counter", runs), [["3", "-"]])
+        self.assertEqual(self.cells("counter", runs)[0], ["3"])
         self.assertIn("in 5 kills", text_of(runs))
 
 
@@ -162,14 +138,14 @@ class GoodputTest(unittest.TestCase):
 
 
 class LibrariesTest(unittest.TestCase):
-    def test_a_producer_is_compared_with_kafka_a_stub_and_its_own_older_version(self):
+    def test_a_producer_is_compared_with_a_stub_and_its_own_older_version(self):
         def paced(system, library, ms):
             return load(system, 200, "producers", part="far-paced", library=library, p50_ms=ms)
 
         runs = [paced("quorum", "go", 66), paced("quorum", "java", 90), paced("quorum", "stub", 60),
-                paced("kafka", "java", 80), paced("against", "java", 100)]
+                paced("against", "java", 100)]
         self.assertEqual([row[1:] for row in rows_of(runs, "producers")],
-                         [["66.0", "**90.0**", "-", "80.0"], ["1.10", "1.50", "-", "-"]])
+                         [["66.0", "90.0", "-"], ["1.10", "1.50", "-"]])
         self.assertEqual([row[1:] for row in rows_of(runs, "gains")], [["-", "0.90", "-"]])
 
     def test_a_consumer_is_compared_with_jetstream_and_with_the_tail_of_its_own_client(self):

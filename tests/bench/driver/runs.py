@@ -5,13 +5,13 @@ import itertools
 import math
 import shutil
 import signal
+import statistics
 import time
 from collections.abc import Iterator
 from dataclasses import replace
 
 from clusters import NODES, OPEN_CALLS_MAX, Cluster, Echo, Kafka, Load, Nats, Quorum
-from outages import SHORT_SILENCE_MS
-from processes import Failure
+from processes import Failure, Run
 from session import Session
 
 SYNC_DELAY_MS = 100
@@ -119,20 +119,13 @@ def _kill_leader(session: Session, cluster: Cluster, row: str, timeout_ms: int, 
     time.sleep(0.5)
 
 
-def _freeze_quorum(session: Session, timeout_ms: int, *flags: str) -> None:
-    """Each freeze has a new cluster, for the reason in outages.py."""
-    side = replace(session.sides[0], flags=[*flags, *session.sides[0].flags])
-    for _ in session.turns([side], session.options.kills or 5):
-        with session.attempt("freezes"), Quorum(side, session.place) as cluster:
-            _kill_leader(session, cluster, "kills", timeout_ms, True, topic="killed")
-
-
 def kills(session: Session) -> None:
     """A frozen process closes no connection, like a machine that has lost its power."""
-    if "quorum" in session.options.systems:
-        _freeze_quorum(session, SILENCE_TIMEOUT_MS)
-        _freeze_quorum(session, SHORT_SILENCE_MS, f"--silence-timeout-ms={SHORT_SILENCE_MS}")
     count = session.options.kills or 5
+    # Each freeze has a new cluster, for the reason in outages.py.
+    for cluster in _sides(session, count) if "quorum" in session.options.systems else ():
+        with session.attempt("freezes"), cluster:
+            _kill_leader(session, cluster, "kills", SILENCE_TIMEOUT_MS, True, topic="killed")
 
     def fail(cluster: Cluster, row: str, times: int, frozen: bool,
              timeout_ms: int = SILENCE_TIMEOUT_MS, **flags: object) -> None:
@@ -160,6 +153,12 @@ def overload(session: Session) -> None:
             session.note("overload", cluster.name, run | facts, f": {run['peak_mib']:.0f} MiB")
 
 
+def idle_costs(run: Run) -> Run:
+    full, empty = (statistics.fmean(run[f"rss_mib_by_node{end}"]) for end in ("", "_empty"))
+    return {"percent": 100 * statistics.fmean(run["cpu_share_by_node"]),
+            "replica_kib": 1024 * (full - empty) / run["partitions"]}
+
+
 def many(session: Session) -> None:
     """Measures many idle partitions, and then the start of a node after kill -9."""
     options = session.options
@@ -168,7 +167,7 @@ def many(session: Session) -> None:
             run = cluster.run("idle", topic="many", partitions=options.many,
                               settle_seconds=0.4 * options.settle, seconds=0.8 * options.settle,
                               sync_counters="quorum_fsyncs_total")
-            session.note("many", cluster.name, run | {"run": "many"})
+            session.note("many", cluster.name, run | idle_costs(run) | {"run": "many"})
             node = NODES[session.round % len(NODES)]
             cluster.nodes[node].kill()
             began = time.monotonic()

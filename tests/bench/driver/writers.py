@@ -6,21 +6,23 @@ from dataclasses import asdict, replace
 import clients
 import runs
 from clusters import Cluster, Kafka, KafkaTuning, Load, Quorum
+from producer_cases import DEEP
 from session import Session
 from tables import figure, load_name
 
 ONE = Load()
 CROWD = Load(outstanding=1000)
 BATCHES = Load(outstanding=16, records=100)
-SPREAD = {count: Load(outstanding=count, partitions=count) for count in (16, 100, 1000)}
-# Those that are compared run back to back, because the speed of a shared host drifts.
+SPREAD = {count: Load(outstanding=count, partitions=count) for count in (100, 1000)}
+# Those that are compared run back to back, because the speed of a shared host drifts. Kafka gets
+# every load.
 PLAYERS = {
-    BATCHES: ("producer", "etcd", "nats"),
+    ONE: ("append", "nats", "etcd"),
     CROWD: ("producer", "append", "etcd", "nats"),
-    ONE: ("producer", "append", "go-producer", "nats", "etcd"),
-    SPREAD[16]: ("nats", "go-producer", "etcd", "go-shard"),
+    BATCHES: ("producer",),
+    DEEP: ("producer",),
     SPREAD[100]: ("nats", "go-producer", "etcd", "go-shard"),
-    SPREAD[1000]: ("producer", "etcd"),
+    SPREAD[1000]: ("producer",),
 }
 WARMUP_SECONDS = 0.7
 # A cell whose client is silent for so much longer than its load has failed.
@@ -35,8 +37,7 @@ def _clusters(session: Session, load: Load) -> list[Cluster]:
         return [session.peer(load.client)] if load.client in session.peers else []
     if "quorum" not in session.options.systems:
         return []
-    both = load.client != "append"
-    return [Quorum(side, session.place) for side in session.sides[:2 if both else 1]]
+    return [Quorum(side, session.place) for side in session.sides]
 
 
 def _measure(session: Session, cluster: Cluster, load: Load, **method: object) -> None:
@@ -46,7 +47,8 @@ def _measure(session: Session, cluster: Cluster, load: Load, **method: object) -
     else:
         # A Producer first looks up the leader of each partition.
         warmup = WARMUP_SECONDS + load.partitions / 500
-        run = cluster.load(load, warmup, session.options.seconds)
+        # On 1,000 partitions, Kafka's calls end in waves, which can be seconds apart.
+        run = cluster.load(load, warmup, max(session.options.seconds, load.partitions / 200))
     session.note(f"writers {load_name(asdict(load))}, {load.client}",
                  load.client if load.client == Kafka.NO_FSYNC else cluster.name,
                  run | {"run": "writers", "load": asdict(load)} | method,
@@ -80,6 +82,9 @@ def _kafka(session: Session, kafka: Kafka) -> None:
             os.sync()
             loads = {}
             for load in (load for load in PLAYERS if load.partitions == count):
+                if client == Kafka.NO_FSYNC and load.records > 1:
+                    # These would leave tens of gigabytes on the disk.
+                    continue
                 # On 1,000 partitions, too few calls of a writer would end within a trial.
                 trial = replace(SPREAD.get(min(count, 100), load), client=client)
                 if trial not in tunings:
@@ -99,6 +104,7 @@ def writers(session: Session) -> None:
         kafka = Kafka("kafka", session.peers["kafka"], session.place)
         with session.attempt("writers, kafka"), kafka:
             _kafka(session, kafka)
+        os.sync()
     cells = [replace(load, client=name) for load, names in PLAYERS.items() for name in names
              if load.partitions in session.options.writers_on]
     for load in session.turns(cells):

@@ -1,13 +1,11 @@
-"""The sections of the report for the default runs, most of which docs/benchmarks.md shows."""
+"""The sections of the report for the writers, the failovers and the costs."""
 
 import statistics
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 
-import report_disk
 from clusters import PEERS
 from processes import Run
-from report_summary import DEFAULT_TIMEOUTS_MS
 from tables import (
     RATE,
     by_load,
@@ -17,7 +15,6 @@ from tables import (
     median,
     number,
     of_kind,
-    part,
     spread,
     table,
 )
@@ -86,41 +83,21 @@ def ratios(runs: Sequence[Run]) -> list[str]:
                   "p99 / --against", "/ Kafka", "/ own p50"], rows)
 
 
-def _failover(gaps: Sequence[Run], runs: Sequence[Run]) -> str:
-    """Quorum's median is bold if a peer is faster with its default timeout."""
-    if not gaps:
-        return "-"
-    name = "next_commit_ms"
-    peers = (of_kind(runs, "gap", system=peer, frozen=gaps[0]["frozen"],
-                     timeout_ms=DEFAULT_TIMEOUTS_MS[peer])
-             for peer in PEERS if gaps[0]["system"] == "quorum")
-    middle = marked(median(gaps, name), (median(one, name) for one in peers if one), name, 0)
-    return " ".join([middle, *spread(gaps, name).split()[1:]])
-
-
 def kills(runs: Sequence[Run]) -> list[str]:
-    rows = []
-    for who, group in by_player(runs).items():
-        for timeout in sorted({run["timeout_ms"] for run in group}):
-            faults = [of_kind(group, "gap", timeout_ms=timeout, frozen=one)
-                      for one in (False, True)]
-            is_default = timeout == DEFAULT_TIMEOUTS_MS.get(group[0]["system"])
-            rows.append([who, f"{timeout:,}{' (default)' * is_default}",
-                         *(_failover(gaps, runs) for gaps in faults)])
-    return table(["system", "timeout ms", "killed process, ms", "silent machine, ms"], rows)
+    def gap(group: Sequence[Run], frozen: bool) -> str:
+        gaps = of_kind(group, "gap", frozen=frozen)
+        return spread(gaps, "next_commit_ms") if gaps else "-"
 
-
-def _replica_kib(run: Run) -> float:
-    sizes = zip(run["rss_mib_by_node"], run["rss_mib_by_node_empty"], strict=True)
-    return 1024 * statistics.fmean(full - empty for full, empty in sizes) / int(run["partitions"])
+    return table(["system", "timeout ms", "killed process, ms", "silent machine, ms"],
+                 ([who, f"{group[0]['timeout_ms']:,}", gap(group, False), gap(group, True)]
+                  for who, group in by_player(runs).items()))
 
 
 def _costs(runs: Sequence[Run]) -> Iterator[tuple[str, str]]:
     if many := of_kind(runs, "many"):
-        share = statistics.median(statistics.fmean(run["cpu_share_by_node"]) for run in many)
-        kib = statistics.median(map(_replica_kib, many))
+        percent, kib = median(many, "percent"), median(many, "replica_kib")
         yield (f"{many[0]['partitions']:,} idle partitions",
-               f"{share:.2%} of a core per node, {kib:.1f} KiB per replica")
+               f"{percent:.2f}% of a core per node, {kib:.1f} KiB per replica")
         yield "creating them", f"{median(many, 'created_and_led_ms') / 1000:.1f} s"
     if ready := of_kind(runs, "ready"):
         yield "restarting one of their nodes", f"{spread(ready, 'seconds', 1)} s"
@@ -143,10 +120,7 @@ def _costs(runs: Sequence[Run]) -> Iterator[tuple[str, str]]:
 
 
 def costs(runs: Sequence[Run]) -> list[str]:
-    sides = {who: {(label, name): text for name in dict.fromkeys(map(part, group))
-                   for rows in (_costs, report_disk.costs)
-                   for label, text in rows([run for run in group if part(run) == name])}
-             for who, group in by_player(runs).items()}
-    return table(["", *sides, "case"],
-                 ([label, *(side.get((label, name), "-") for side in sides.values()), name]
-                  for label, name in dict.fromkeys(row for side in sides.values() for row in side)))
+    sides = {who: dict(_costs(group)) for who, group in by_player(runs).items()}
+    return table(["", *sides],
+                 ([label, *(side.get(label, "-") for side in sides.values())]
+                  for label in dict.fromkeys(row for side in sides.values() for row in side)))

@@ -1,0 +1,113 @@
+"""The rows of docs/benchmarks.md and README.md, and the runs and cases that measure them."""
+
+from dataclasses import asdict, dataclass, field, replace
+
+from clusters import Kafka, Load
+from keys import MANY_CALLERS, WATCHERS
+from processes import Run
+from producer_cases import DEEP, LIBRARIES, RTT_MS
+from tables import CLIENTS, RATE
+from writers import BATCHES, CROWD, ONE, SPREAD
+
+RUNS = {"writers": (), "kills": (), "many": (), "producers": ("near-deep", "far-paced"),
+        "far": ("hot", "open", "traffic"), "keys": ("calls",), "leases": ("locks", "import"),
+        "consumers": ("takeover", "backlog"), "locks": ("turns",), "goodput": ("fast-disks",)}
+# Kafka's producer batches concurrent records. The other peers get a request for each.
+UNBATCHED, BATCHED = ("etcd", "nats"), ("kafka", Kafka.NO_FSYNC)
+ETCD, KAFKA, ALL = ("etcd",), ("kafka",), UNBATCHED + BATCHED
+
+
+@dataclass(frozen=True)
+class Row:
+    # It may name fields of Quorum's runs in braces.
+    label: str
+    figure: str
+    # The fields that select Quorum's runs.
+    ours: Run
+    peers: tuple[str, ...] = ()
+    digits: int = 0
+    # Those that select the runs of the peers, if they differ.
+    theirs: Run = field(default_factory=dict)
+
+
+def _under(load: Load) -> Run:
+    return {"run": "writers"} | {name: n for name, n in asdict(load).items() if name != "client"}
+
+
+def _writers(label: str, client: str, load: Load, peers: tuple[str, ...], *more: str) -> list[Row]:
+    """The row of the rate, and those of more figures."""
+    labels = {RATE: f"{label}, {CLIENTS[client]}, records/s", "p50_ms": "… p50 ms",
+              "p99_ms": "… p99 ms", "record_cpu_us": "… CPU µs per record", "rss_mib": "… RSS, MiB"}
+    return [Row(labels[name], name, _under(load) | {"client": client}, peers,
+                1 if name.endswith("_ms") else 0, _under(load)) for name in (RATE, *more)]
+
+
+_UNARY = _writers("1,000 writers", "append", CROWD, UNBATCHED, "p99_ms", "record_cpu_us")
+_BUSY = _writers("1,000 writers", "producer", CROWD, ALL, "p99_ms", "record_cpu_us", "rss_mib")
+_WIDE = _writers("1,000 partitions", "producer", SPREAD[1000], BATCHED, "record_cpu_us")
+_PUTS = Row(f"Puts/s, {MANY_CALLERS} callers", RATE, {"run": f"put_{MANY_CALLERS}"}, ETCD)
+_FAILOVERS = [Row(f"failover if the {what} dies, ms", "next_commit_ms",
+                  {"run": "gap", "frozen": what == "machine"}, UNBATCHED + KAFKA)
+              for what in ("process", "machine")]
+
+SUMMARY = [_PUTS, replace(_UNARY[0], label="records/s, 1,000 callers, a call each"),
+           replace(_BUSY[0], label="Producer records/s, 1,000 outstanding"),
+           replace(_WIDE[0], label="Producer records/s, 1,000 partitions"), *_FAILOVERS]
+# By the names of their markers.
+TABLES = {
+    "writers": [
+        *_writers("one writer", "append", ONE, ALL, "p50_ms", "record_cpu_us"), *_UNARY, *_BUSY,
+        *_writers("16 writers of 100 records", "producer", BATCHES, KAFKA),
+        *_writers("100 partitions", "go-producer", SPREAD[100], ALL, "record_cpu_us"),
+        *_writers("100 partitions", "go-shard", SPREAD[100], ALL), *_WIDE],
+    "producers": [
+        Row("C++, records/s", RATE, _under(DEEP), KAFKA),
+        *(Row(f"{name}, records/s", RATE, {"part": "near-deep", "library": library}, KAFKA,
+              theirs=_under(DEEP)) for library, name in LIBRARIES.items())],
+    "consumers": [
+        *(Row(f"{name} reads {{records:,}} records, s", "seconds", {"run": kind}, ("nats",), 1,
+              {"run": "go_consume"})
+          for kind, name in (("go_consume", "Go's `Consume`"),
+                             ("quorumctl_consume", "`quorumctl consume -- cat`"))),
+        Row("`quorumctl tail` reads them without a group, s", "seconds", {"run": "quorumctl_tail"},
+            digits=1),
+        Row("`kill -9` of a member to its successor's first batches, ms", "ms",
+            {"run": "takeover"})],
+    "keys": [
+        Row("Puts/s, 1 caller", RATE, {"run": "put_1"}, ETCD), _PUTS,
+        Row("Gets/s, 1 caller", RATE, {"run": "get_1"}, ETCD),
+        Row(f"Gets/s, {MANY_CALLERS} callers", RATE, {"run": f"get_{MANY_CALLERS}"}, ETCD)],
+    "leases": [
+        Row("one client that locks in a loop, ms per turn", "turn_ms", {"run": "lock_free"}, ETCD,
+            1),
+        Row("{clients} such clients at one lock, ms per turn", "turn_ms", {"run": "lock_crowd"},
+            ETCD, 1),
+        Row(f"renewals/s, {MANY_CALLERS} callers", RATE, {"run": "renewals"}, ETCD),
+        Row("CPU µs of a renewal, 1 caller", "cpu_us", {"run": "renew"}, ETCD),
+        Row("renewal beside an import into another topic, p99 ms", "p99_ms", {"run": "import_0"},
+            ETCD, 1),
+        Row(f"renewal beside {WATCHERS:,} watchers of one busy key, p99 ms", "p99_ms",
+            {"run": f"broadcast_{WATCHERS}"}, ETCD, 1)],
+    "kills": _FAILOVERS,
+    "far": [
+        *(Row(label, name, {"case": case, "rtt_ms": RTT_MS},
+              ETCD if case == "traffic" else UNBATCHED, digits)
+          for label, case, name, digits in (
+              ("Append on one partition, p50 ms", "hot", "p50_ms", 1),
+              ("… CPU µs per append", "hot", "cpu_us", 0),
+              ("… bytes between the nodes per append", "traffic", "bytes", 0),
+              ("Append on 100 partitions, p50 ms", "open", "p50_ms", 1),
+              ("… CPU µs per append", "open", "cpu_us", 0))),
+        *(Row(f"{name} Producer on one partition, p50 ms", "p50_ms",
+              {"part": "far-paced", "library": library}, digits=1)
+          for library, name in LIBRARIES.items())],
+    "goodput": [
+        Row(f"{call.title()}: {{sustained:,.0f}}/s sustained, {{offered:,.0f}}/s offered; timely "
+            "answers/s", "timely_per_second", {"part": "fast-disks", "call": call})
+        for call in ("put", "append", "get")],
+    "idle": [
+        Row("{partitions:,} idle partitions, % of a core per node", "percent", {"run": "many"},
+            digits=1),
+        Row("… RSS per replica, KiB", "replica_kib", {"run": "many"}, digits=1),
+        Row("… restart of a node after `kill -9`, s", "seconds", {"run": "ready"}, digits=1)],
+}
