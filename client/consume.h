@@ -14,7 +14,8 @@
 //   1. Each record is delivered at least once, and in the order of its partition.
 //   2. Only a success of the handler advances the position. The next batch of the partition follows
 //      when that position is committed, so a crash repeats at most one batch of each partition.
-//   3. A revoke or a stop waits for the running handlers, so it repeats nothing.
+//   3. A revoke or a stop waits for the running handlers. It repeats nothing if they return within
+//      the group's lead.timeout.ms, and at a stop also within `timeout`.
 //   4. A failure pauses only its partition, with exponential backoff. The batches then begin again
 //      with one record, and double with each success, so a bad record ends up failing alone.
 //   5. No record is skipped. A position whose records are gone pauses its partition too.

@@ -55,7 +55,7 @@ Fencing tokens rise above those of a replaced topic. If the old topic is deleted
 another cluster, give its highest epoch with --after-epoch. Both need format level 3.
 
 With -o json, endOffsets has the end of the restored records of each partition. A consumer that was
-ahead of the backup gets RECORDS_LOST, and continues there.)";
+ahead of the backup gets RECORDS_LOST until you set its position to that end.)";
 
 struct Restore : Command {
   // Empty: all topics of the backup.

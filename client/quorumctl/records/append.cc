@@ -58,8 +58,8 @@ partition fails, the others may already hold later lines. An import that resumes
 duplicates those, but each key ends up with the correct last value.
 
 Unless --keep-bytes is given, Windows line endings and byte order marks are stripped, and UTF-16 is
-refused. With --key-separator or --input=json, blank lines are skipped. A line may have 16 MiB, or
-50 MiB of JSON.
+refused. Plain lines lose them only if the first line has them too. With --key-separator or
+--input=json, blank lines are skipped. A line may have 16 MiB, or 50 MiB of JSON.
 
 With --input=json, each line is an object as tail or list prints it: key and value in base64, or
 keyText and valueText as text; headers, each with a name and a value or valueText; and timestampMs.

@@ -315,9 +315,9 @@ const (
 	// continues after it.
 	ErrorReason_ERROR_REASON_RECORD_UNREADABLE ErrorReason = 28
 	// FAILED_PRECONDITION: the topic of that name has another id than the call names. It was deleted
-	// and created again, or restored. Offsets and producers of the old topic mean nothing in the new
-	// one. Discard them and your state, and start at `earliest`. Metadata: topic, topic_id (the
-	// present one).
+	// and created again, or restored. Producers of the old topic mean nothing in the new one, and
+	// only a restore keeps its offsets (TailRequest.restored_offsets). Otherwise discard them and
+	// your state, and start at `earliest`. Metadata: topic, topic_id (the present one).
 	ErrorReason_ERROR_REASON_TOPIC_REPLACED ErrorReason = 29
 	// FAILED_PRECONDITION: a restore has created the partition, and its records have not arrived
 	// yet. Wait for the restore, or run it again if it was interrupted.

@@ -68,9 +68,10 @@ type KeyServiceClient interface {
 	// `resume_token`.
 	//
 	// A watch mirrors state. A `reset` may come at any time, and then skips changes, deletions too.
-	// LogService.Tail gives every record. Changes are ordered within a partition only. After `synced`,
-	// those of one Txn arrive in one message. A node that may be stale ends the stream with
-	// UNAVAILABLE.
+	// LogService.Tail gives every record that is not yet compacted.
+	//
+	// Changes are ordered within a partition only. After `synced`, those of one Txn arrive in one
+	// message. A node that may be stale ends the stream with UNAVAILABLE.
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResponse], error)
 }
 
@@ -189,9 +190,10 @@ type KeyServiceServer interface {
 	// `resume_token`.
 	//
 	// A watch mirrors state. A `reset` may come at any time, and then skips changes, deletions too.
-	// LogService.Tail gives every record. Changes are ordered within a partition only. After `synced`,
-	// those of one Txn arrive in one message. A node that may be stale ends the stream with
-	// UNAVAILABLE.
+	// LogService.Tail gives every record that is not yet compacted.
+	//
+	// Changes are ordered within a partition only. After `synced`, those of one Txn arrive in one
+	// message. A node that may be stale ends the stream with UNAVAILABLE.
 	Watch(*WatchRequest, grpc.ServerStreamingServer[WatchResponse]) error
 	mustEmbedUnimplementedKeyServiceServer()
 }
