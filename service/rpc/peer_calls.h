@@ -85,7 +85,8 @@ class PeerChannel {
   virtual const std::string& address() const = 0;
   // Begins to connect if it returns false.
   virtual bool IsReady() = 0;
-  // `done` runs once: on a poller, or at once if this node is shutting down. It must be quick.
+  // `done` runs once: on a poller, or at once if this node is shutting down or refuses the call
+  // with THROTTLED. It must be quick.
   virtual void Call(const std::string& path, absl::string_view principal,
                     const grpc::ByteBuffer& request, Duration timeout,
                     std::function<void(PeerAnswer)> done) = 0;

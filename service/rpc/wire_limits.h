@@ -22,6 +22,9 @@ inline constexpr size_t kAnswerBytesMax = size_t{4} << 20;
 // trip.
 inline constexpr size_t kStreamWindowBytes = 16 << 10;
 
+// The calls that a server lets one connection have at a time.
+inline constexpr int kStreamsPerConnection = 10'000;
+
 // How often a node pings a silent connection to another one. The server accepts pings that come a
 // little faster.
 inline constexpr int kPeerKeepaliveMs = 5'000;

@@ -22,7 +22,7 @@ namespace {
 void Bound(const GrpcServerOptions& options, grpc::ChannelArguments* arguments) {
   arguments->SetMaxReceiveMessageSize(kClientMessageBytesMax);
   arguments->SetMaxSendMessageSize(kPeerMessageBytesMax);
-  arguments->SetInt(GRPC_ARG_MAX_CONCURRENT_STREAMS, 10'000);
+  arguments->SetInt(GRPC_ARG_MAX_CONCURRENT_STREAMS, kStreamsPerConnection);
   // This bounds a token. Between two different limits, gRPC would refuse calls at random.
   arguments->SetInt(GRPC_ARG_MAX_METADATA_SIZE, 16 << 10);
   arguments->SetInt(GRPC_ARG_ABSOLUTE_MAX_METADATA_SIZE, 16 << 10);

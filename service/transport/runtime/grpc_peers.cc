@@ -1,9 +1,12 @@
 #include "service/transport/runtime/grpc_peers.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 #include <vector>
 
+#include "service/base/system_clock.h"
+#include "service/rpc/call_error.h"
 #include "service/transport/runtime/grpc_stream.h"
 #include "service/transport/runtime/principal_header.h"
 #include "service/transport/runtime/unary_client.h"
@@ -16,6 +19,14 @@ bool IsNewestAddress(const AddressBook& book, NodeId node, const std::string& ad
   return std::any_of(newest.begin(), newest.end(), [&](const KnownAddress& known) {
     return known.key.id == node && known.address == address;
   });
+}
+
+const grpc::Status& NoStreamInTime() {
+  static const auto* const status =
+      new grpc::Status(Throttled("more calls arrive at this node than their leader answers in time")
+                           .Refused()
+                           .ToGrpc());
+  return *status;
 }
 
 }  // namespace
@@ -33,9 +44,18 @@ class GrpcPeers::Channel final : public PeerChannel {
 
   void Call(const std::string& path, absl::string_view principal, const grpc::ByteBuffer& request,
             Duration timeout, std::function<void(PeerAnswer)> done) override {
+    const MonoTime began = SystemClock().Now();
+    const std::optional<size_t> before = route_->forwards.Enter(timeout, began);
+    if (!before.has_value()) return done({NoStreamInTime()});
+    auto leave = [route = route_, before, began, done = std::move(done)](PeerAnswer answer) {
+      // The errors of gRPC itself have no details.
+      const bool answered = answer.status.ok() || !answer.status.error_details().empty();
+      route->forwards.Leave(*before, began, answered, SystemClock().Now());
+      done(std::move(answer));
+    };
     const auto context = std::make_shared<grpc::ClientContext>();
     context->AddMetadata(kFoundingHeader, FoundingTextOf(peers_.founding_));
-    StartUnaryBytes(peers_.calls_, route_->channel, path, request, timeout, std::move(done),
+    StartUnaryBytes(peers_.calls_, route_->channel, path, request, timeout, std::move(leave),
                     context, principal);
   }
 

@@ -42,7 +42,9 @@
 #include "service/rpc/address_book.h"
 #include "service/rpc/peer_calls.h"
 #include "service/rpc/peer_liveness.h"
+#include "service/rpc/wire_limits.h"
 #include "service/transport/runtime/stream_pool.h"
+#include "service/transport/runtime/stream_queue.h"
 
 namespace quorum::transport {
 
@@ -54,6 +56,7 @@ struct PeerRoute {
   const std::string address;
   const std::shared_ptr<grpc::Channel> channel;
   StreamPool fetches{channel, "/quorum.v1.ObserverService/Fetch"};
+  StreamQueue forwards{kStreamsPerConnection};
   // The number of calls in a row that did not reach the node.
   std::atomic<uint64_t> failures{0};
 };
