@@ -294,6 +294,12 @@ enum class Plant {
   kFreedWriteFailsIfThrottled,
   // A burst in one topic leaves no producer id for the others.
   kBurstTakesAllProducerIds,
+  // A throttled write is sent again although its deadline leaves no time for a commit.
+  kThrottledWriteIgnoresDeadline,
+  // A node forgets that a leader is slow whenever no write holds a slot.
+  kIdleSlotsForgetSlowLeader,
+  // A leader takes all appends although it commits only those whose callers have given up.
+  kLateCommitsRefuseNothing,
 };
 
 #ifdef QUORUM_PLANTS

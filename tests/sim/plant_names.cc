@@ -150,6 +150,9 @@ constexpr NamedPlant kPlants[] = {
     {"DeposedLeaderStaysAway", Plant::kDeposedLeaderStaysAway},
     {"FreedWriteFailsIfThrottled", Plant::kFreedWriteFailsIfThrottled},
     {"BurstTakesAllProducerIds", Plant::kBurstTakesAllProducerIds},
+    {"ThrottledWriteIgnoresDeadline", Plant::kThrottledWriteIgnoresDeadline},
+    {"IdleSlotsForgetSlowLeader", Plant::kIdleSlotsForgetSlowLeader},
+    {"LateCommitsRefuseNothing", Plant::kLateCommitsRefuseNothing},
 };
 
 }  // namespace

@@ -140,6 +140,7 @@ void Expiry::OnRefreshed(PartitionId id, const Hold& hold, const Refreshed& refr
   call.partition = id;
   call.draft = builder.Finish(0);
   call.deadline = now + parts_.limits.lease_sweep;
+  call.useful_if_late = true;
   if (!Planted(Plant::kExpiryIsUnconditional)) {
     call.leader_epoch = refreshed.end.epoch;
     call.expected_offset = refreshed.end.offset;

@@ -15,7 +15,7 @@ constexpr int64_t kSparedForFirstSlots = 200;
 
 }  // namespace
 
-StampSlots::Offer StampSlots::Take(PartitionId partition, Kind kind, Waiter waiter) {
+StampSlots::Offer StampSlots::Take(PartitionId partition, Kind kind, MonoTime now, Waiter waiter) {
   MutexLock lock(&mutex_);
   if (topics_.size() > 2 * live_topics_) ForgetDeletedTopics();
   Topic& topic = topics_[partition.topic];
@@ -23,7 +23,8 @@ StampSlots::Offer StampSlots::Take(PartitionId partition, Kind kind, Waiter wait
   Offer offer;
   if (!writes.queues[kind].empty() ||
       !Admit(kind, /*answered=*/false, &topic, &writes, &offer.taken)) {
-    offer.freed = writes.is_slow && kind != kThrottled && !Planted(Plant::kLiveLeaderKeepsWaiters);
+    offer.freed = topic.answers[partition.index].TimeAt(now) >= kPatience && kind != kThrottled &&
+                  !Planted(Plant::kLiveLeaderKeepsWaiters);
     if (offer.freed) return offer;
     offer.ticket = ++last_ticket_;
     writes.queues[kind].emplace(last_ticket_, Waiting{std::move(waiter)});
@@ -63,8 +64,9 @@ bool StampSlots::Withdraw(PartitionId partition, Kind kind, uint64_t ticket) {
   return writes != all.end() && writes->second.queues[kind].erase(ticket) > 0;
 }
 
-void StampSlots::Release(PartitionId partition, const Taken& taken, Outcome outcome, MonoTime now) {
-  const bool answered = outcome == Outcome::kAnswered || outcome == Outcome::kAnsweredSlowly;
+void StampSlots::Release(PartitionId partition, const Taken& taken, Outcome outcome, MonoTime now,
+                         Duration took) {
+  const bool answered = outcome == Outcome::kAnswered;
   Served served;
   {
     MutexLock lock(&mutex_);
@@ -72,8 +74,8 @@ void StampSlots::Release(PartitionId partition, const Taken& taken, Outcome outc
     Writes& writes = topic.writes.at(partition.index);
     writes.free.insert(taken.slot);
     --writes.busy[taken.kind];
-    if (answered) writes.is_slow = outcome == Outcome::kAnsweredSlowly;
-    const Duration patience = writes.is_slow ? Duration::zero() : kPatience;
+    if (answered) topic.answers[partition.index] = {took, now};
+    const Duration patience = took >= kPatience ? Duration::zero() : kPatience;
     std::optional<ProducerStamp>& stamp = topic.slots[taken.slot];
     if (outcome == Outcome::kSpoiled && stamp.has_value() && stamp->id == taken.stamp.id)
       stamp.reset();
@@ -88,9 +90,22 @@ void StampSlots::Release(PartitionId partition, const Taken& taken, Outcome outc
         FreeOverdue(now, patience, &queue, &served);
       }
     }
-    if (writes.in_use() == 0) topic.writes.erase(partition.index);
+    if (writes.in_use() == 0) {
+      topic.writes.erase(partition.index);
+      if (Planted(Plant::kIdleSlotsForgetSlowLeader)) topic.answers.erase(partition.index);
+    }
   }
   for (const auto& [waiter, slot] : served) waiter(slot);
+}
+
+void StampSlots::NoteThrottled(PartitionId partition, MonoTime now) {
+  MutexLock lock(&mutex_);
+  topics_[partition.topic].answers[partition.index].at = now;
+}
+
+Duration StampSlots::AnswerTime(PartitionId partition, MonoTime now) {
+  MutexLock lock(&mutex_);
+  return topics_[partition.topic].answers[partition.index].TimeAt(now);
 }
 
 void StampSlots::FreeOverdue(MonoTime now, Duration patience, Queue* queue, Served* served) {

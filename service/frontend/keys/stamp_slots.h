@@ -12,7 +12,8 @@
 // lives. One answer frees a write that lacks only an id. Any other waiter needs two answers that
 // are kPatience apart, so that a burst and the backlog of an outage keep their stamps. If a
 // single attempt takes that long, a deadline may not allow for two more answers. So such an answer
-// frees all waiters, and all writes that find no slot, until a quick one comes.
+// frees all waiters, and all writes that find no slot, until a quick one comes or the answers
+// cease.
 //
 // Thread: any.
 
@@ -48,8 +49,7 @@ class StampSlots {
     kConditional,
     // Its delay may cost a lease.
     kRenewal,
-    // It was freed, and the leader had no room for it. So it waits for a slot however long it
-    // takes.
+    // It was freed, and the leader had no room for it. So no answer frees it again.
     kThrottled,
     kKinds,
   };
@@ -58,8 +58,6 @@ class StampSlots {
     kNoAnswer,
     // The leader has committed the write, or found a condition false.
     kAnswered,
-    // The same, by an attempt that took kPatience or longer.
-    kAnsweredSlowly,
     // Somebody else has used the id.
     kSpoiled,
   };
@@ -90,10 +88,16 @@ class StampSlots {
         exists_(std::move(exists)),
         counter_max_(counter_max) {}
 
-  Offer Take(PartitionId partition, Kind kind, Waiter waiter);
+  Offer Take(PartitionId partition, Kind kind, MonoTime now, Waiter waiter);
   // Leaves the queue. Returns false if the waiter has been served.
   bool Withdraw(PartitionId partition, Kind kind, uint64_t ticket);
-  void Release(PartitionId partition, const Taken& taken, Outcome outcome, MonoTime now);
+  // `took` is the time of the attempt that was answered.
+  void Release(PartitionId partition, const Taken& taken, Outcome outcome, MonoTime now,
+               Duration took = Duration::zero());
+  // A refusal for lack of room shows that the leader lives, and is no quicker than before.
+  void NoteThrottled(PartitionId partition, MonoTime now);
+  // The time that the partition's last answer took, or zero if that is too long ago.
+  Duration AnswerTime(PartitionId partition, MonoTime now);
 
  private:
   struct Waiting {
@@ -114,14 +118,21 @@ class StampSlots {
     std::array<size_t, kKinds> busy = {};
     // A queue has waiters only while a slot is busy.
     std::array<Queue, kKinds> queues;
-    // The last answer was slow.
-    bool is_slow = false;
+  };
+  struct LastAnswer {
+    // A leader that has been silent for twice as long may be gone, or quick again.
+    Duration TimeAt(MonoTime now) const { return now < at + 2 * took ? took : Duration::zero(); }
+
+    Duration took{};
+    MonoTime at;
   };
   struct Topic {
     // The last stamp of each slot.
     std::vector<std::optional<ProducerStamp>> slots;
     // By partition. Each has a busy slot.
     std::map<uint32_t, Writes> writes;
+    // By partition. They outlast `writes`, because one slow commit may answer all slots at once.
+    std::map<uint32_t, LastAnswer> answers;
   };
 
   // Returns false if the write must wait. Otherwise it sets `taken`, unless there is no id.

@@ -114,6 +114,7 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
     call.retry = retry;
     call.committed_before = committed_before;
     call.deadline = options.deadline;
+    call.useful_if_late = txn.HasTtl() && txn.LockKey() == nullptr;
     return call;
   }
 

@@ -63,8 +63,23 @@ class TxnFlow final : public RoutedCall {
 
   bool IsRenewal() const { return slot_.has_value() && slot_->kind == StampSlots::kRenewal; }
 
-  // Returns false if the write waits for a slot instead.
+  // A throttled write that commits after its deadline takes the room of a timely one.
+  bool HasTimeToRetry() const {
+    const MonoTime now = parts_.clock.Now();
+    return options().deadline - now > shared_.slots.AnswerTime(id_, now) * 3 / 2 ||
+           Planted(Plant::kThrottledWriteIgnoresDeadline);
+  }
+
+  static CallError NoRoomInTime() {
+    return Throttled("more writes arrive at this partition than it can commit in time");
+  }
+
+  // Returns false if the write waits for a slot instead, or has ended.
   bool BeginAttempt() {
+    if (was_throttled_ && !has_unknown_ && !IsRenewal() && !HasTimeToRetry()) {
+      Refuse(NoRoomInTime());
+      return false;
+    }
     attempt_began_ = parts_.clock.Now();
     // No earlier attempt can commit, so none lies below this position.
     if (!IsInDoubt() || Planted(Plant::kRetryTakesNewPosition)) {
@@ -77,7 +92,8 @@ class TxnFlow final : public RoutedCall {
     Scheduler& scheduler = parts_.scheduler;
     const Duration left = options().deadline - parts_.clock.Now();
     const StampSlots::Kind queue = kind();
-    const StampSlots::Offer offer = shared_.slots.Take(id_, queue, Then(&TxnFlow::OnSlot));
+    const StampSlots::Offer offer =
+        shared_.slots.Take(id_, queue, attempt_began_, Then(&TxnFlow::OnSlot));
     if (!offer.ticket.has_value()) {
       UseSlot(offer.taken);
       has_queued_ = has_queued_ || offer.freed;
@@ -110,7 +126,9 @@ class TxnFlow final : public RoutedCall {
 
   void ReleaseSlot(StampSlots::Outcome outcome) {
     if (!slot_.has_value()) return;
-    shared_.slots.Release(id_, *std::exchange(slot_, std::nullopt), outcome, parts_.clock.Now());
+    const MonoTime now = parts_.clock.Now();
+    shared_.slots.Release(id_, *std::exchange(slot_, std::nullopt), outcome, now,
+                          now - attempt_began_);
   }
 
   void TryHere() override {
@@ -219,6 +237,7 @@ class TxnFlow final : public RoutedCall {
       // Freed writes have filled the leader. This one would have succeeded in the queue or in the
       // reserve, so it returns to the queue, or backs off if it has a slot.
       was_throttled_ = true;
+      shared_.slots.NoteThrottled(id_, parts_.clock.Now());
       result = AttemptResult::kElsewhere;
     }
     Ended(result);
@@ -228,10 +247,7 @@ class TxnFlow final : public RoutedCall {
     if (!stamp().has_value() && options().may_forward && status_.ok()) ++shared_.unstamped_writes;
     const bool answered =
         status_.ok() || HasReason(RpcStatusOf(status_), v1::ERROR_REASON_CONDITION_FAILED);
-    using Outcome = StampSlots::Outcome;
-    const bool was_slow = parts_.clock.Now() - attempt_began_ >= StampSlots::kPatience;
-    const Outcome answer = was_slow ? Outcome::kAnsweredSlowly : Outcome::kAnswered;
-    ReleaseSlot(answered ? answer : Outcome::kNoAnswer);
+    ReleaseSlot(answered ? StampSlots::Outcome::kAnswered : StampSlots::Outcome::kNoAnswer);
     // The duplicate is this node's own, so the client must not take it for another write.
     if (has_unknown_ && !Planted(Plant::kRelayKeepsDuplicateMark)) response_.clear_duplicate();
     const bool is_certain = status_.ok() || !IsInDoubt() || Planted(Plant::kTxnRefusalHidesUnknown);
@@ -239,7 +255,9 @@ class TxnFlow final : public RoutedCall {
   }
 
   void Refuse(const CallError& error) override {
-    status_ = CallError(error).Refused().ToGrpc();
+    // The route blames the leader's absence for each deadline that passes between two attempts.
+    const bool found_no_room = was_throttled_ && parts_.clock.Now() >= options().deadline;
+    status_ = CallError(found_no_room ? NoRoomInTime() : error).Refused().ToGrpc();
     Answer();
   }
 

@@ -127,6 +127,8 @@ struct AppendCall {
   // The call appends nothing, so the draft needs only its stamp and its count. If the stamp is new,
   // the leader refuses at once, with neither `error` nor `refusal`.
   bool only_looks_up = false;
+  // The batch renews or expires leases, which it also does if it commits after the deadline.
+  bool useful_if_late = false;
 };
 
 // --- InitProducer

@@ -105,6 +105,10 @@ void Appends::OnCall(AppendCall call, MonoTime posted_at, Steps& steps) {
     Settle(hosted, token,
            hosted.replica.hands_over() ? Refused(raft::RaftError::kNotLeaderOrFollower)
                                        : Refused(rooms_.RefusalOfRecords(hosted)));
+  } else if (Leads(hosted.replica) && CallerOf(hosted.id) == Caller::kClient &&
+             !pace_.Admit(hosted.id, token, bytes, call.useful_if_late ? kNever : call.deadline,
+                          context_.now)) {
+    Settle(hosted, token, Refused(raft::RaftError::kThrottled));
   } else {
     steps.Add(AppendStep(call.partition, token, std::move(call.draft), call.leader_epoch));
   }
@@ -171,9 +175,10 @@ raft::Token Appends::Await(PartitionId partition, size_t bytes, MonoTime deadlin
 }
 
 void Appends::Settle(const HostedReplica& hosted, raft::Token token, AppendResult result) {
+  const bool committed = result.outcome == AppendResult::Outcome::kCommitted;
+  pace_.Settle(hosted.id, token, committed, context_.now);
   // A voter that has lost its files may have completed the majority, so that reads can go on.
-  if (result.outcome == AppendResult::Outcome::kCommitted && hosted.id != kMetadataPartition &&
-      !rooms_.HasRoomForRecords(hosted) &&
+  if (committed && hosted.id != kMetadataPartition && !rooms_.HasRoomForRecords(hosted) &&
       rooms_.RefusalOfRecords(hosted) == AppendRefusal::kFilesLost) {
     result = Unknown();
   }
@@ -410,6 +415,7 @@ bool Appends::AskVotersOf(const HostedReplica& hosted) {
 
 void Appends::Forget(PartitionId partition) {
   key_windows_.Forget(partition);
+  pace_.Forget(partition);
   judged_.erase(partition);
   open_rounds_.erase(partition);
 }

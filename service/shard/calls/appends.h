@@ -28,6 +28,7 @@
 #include "service/base/time.h"
 #include "service/raft/event.h"
 #include "service/shard/api/client_calls.h"
+#include "service/shard/calls/commit_pace.h"
 #include "service/shard/calls/key_windows.h"
 #include "service/shard/peers/disk_rooms.h"
 #include "service/shard/peers/read_rounds.h"
@@ -148,6 +149,7 @@ class Appends {
   RoundWriter& writer_;
 
   KeyWindows key_windows_;
+  CommitPace pace_;
   // Whether the last call that was judged had a condition on keys. Only a planted bug reads it.
   bool judged_same_keys_ = false;
   std::map<raft::Token, Waiting> waiting_;

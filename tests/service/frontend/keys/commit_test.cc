@@ -238,7 +238,9 @@ TEST(StampSlotsTest, TheLowestFreeSlotCountsUpUntilItNeedsANewId) {
   int64_t ids = 0;
   Slots slots(
       64, [&ids](int64_t) { return ids++; }, [](TopicId) { return true; }, /*counter_max=*/1);
-  const auto take = [&slots](PartitionId at) { return slots.Take(at, Slots::kPlain, {}).taken; };
+  const auto take = [&slots](PartitionId at) {
+    return slots.Take(at, Slots::kPlain, MonoTime(), {}).taken;
+  };
   const PartitionId id{TopicId(2), 0};
   std::string stamps;
   for (int i = 0; i < 3; ++i) {
@@ -256,17 +258,16 @@ TEST(StampSlotsTest, TheLowestFreeSlotCountsUpUntilItNeedsANewId) {
 
 TEST(StampSlotsTest, WaitersKeepTheirOrderAndDelayNoOtherKind) {
   int64_t ids = 0;
-  Slots slots(
-      2, [&ids](int64_t) { return ids++; }, [](TopicId) { return true; });
+  Slots slots(2, [&ids](int64_t) { return ids++; }, [](TopicId) { return true; });
   const PartitionId id{TopicId(2), 0};
   std::string served;
   std::vector<Slots::Offer> offers;
   for (const char name : std::string("abcde")) {
     offers.push_back(
-        slots.Take(id, Slots::kConditional, [&served, name](auto) { served += name; }));
+        slots.Take(id, Slots::kConditional, MonoTime(), [&served, name](auto) { served += name; }));
   }
   for (const Slots::Kind kind : {Slots::kRenewal, Slots::kPlain}) {
-    slots.Release(id, slots.Take(id, kind, {}).taken.value(), Slots::Outcome::kNoAnswer,
+    slots.Release(id, slots.Take(id, kind, MonoTime(), {}).taken.value(), Slots::Outcome::kNoAnswer,
                   MonoTime());
   }
   EXPECT_TRUE(slots.Withdraw(id, Slots::kConditional, offers[3].ticket.value()));
@@ -282,11 +283,11 @@ TEST(StampSlotsTest, WithoutAnIdAWriteWaitsOnlyIfOtherSlotsHaveOne) {
       16, [&stock](int64_t) { return std::exchange(stock, std::nullopt); },
       [](TopicId) { return true; });
   const PartitionId id{TopicId(2), 0};
-  const Slots::Offer none = slots.Take(id, Slots::kPlain, {});
+  const Slots::Offer none = slots.Take(id, Slots::kPlain, MonoTime(), {});
   EXPECT_FALSE(none.taken.has_value() || none.ticket.has_value());
   stock = 7;
-  EXPECT_TRUE(slots.Take(id, Slots::kPlain, {}).taken.has_value());
-  EXPECT_TRUE(slots.Take(id, Slots::kPlain, {}).ticket.has_value());
+  EXPECT_TRUE(slots.Take(id, Slots::kPlain, MonoTime(), {}).taken.has_value());
+  EXPECT_TRUE(slots.Take(id, Slots::kPlain, MonoTime(), {}).ticket.has_value());
 }
 
 TEST(StampSlotsTest, AnAnswerFreesTheWritesThatLackAnIdAndATimeoutDoesNot) {
@@ -296,10 +297,11 @@ TEST(StampSlotsTest, AnAnswerFreesTheWritesThatLackAnIdAndATimeoutDoesNot) {
         64, [&stock](int64_t) { return std::exchange(stock, std::nullopt); },
         [](TopicId) { return true; });
     const PartitionId id{TopicId(2), 0};
-    const Slots::Taken first = slots.Take(id, Slots::kPlain, {}).taken.value();
+    const Slots::Taken first = slots.Take(id, Slots::kPlain, MonoTime(), {}).taken.value();
     std::string served;
     for (int i = 0; i < 3; ++i) {
-      slots.Take(id, Slots::kPlain, [&served](auto slot) { served += slot ? "S" : "-"; });
+      slots.Take(id, Slots::kPlain, MonoTime(),
+                 [&served](auto slot) { served += slot ? "S" : "-"; });
     }
     slots.Release(id, first, answered ? Slots::Outcome::kAnswered : Slots::Outcome::kNoAnswer,
                   MonoTime());
@@ -309,16 +311,15 @@ TEST(StampSlotsTest, AnAnswerFreesTheWritesThatLackAnIdAndATimeoutDoesNot) {
 
 TEST(StampSlotsTest, OnlyTwoAnswersHalfASecondApartFreeAWaiter) {
   int64_t ids = 0;
-  Slots slots(
-      1, [&ids](int64_t) { return ids++; }, [](TopicId) { return true; });
+  Slots slots(1, [&ids](int64_t) { return ids++; }, [](TopicId) { return true; });
   const PartitionId id{TopicId(2), 0};
-  Slots::Taken held = slots.Take(id, Slots::kPlain, {}).taken.value();
-  ASSERT_TRUE(slots.Take(id, Slots::kThrottled, {}).taken.has_value());
-  slots.Take(id, Slots::kThrottled, [](auto) { ADD_FAILURE() << "it needs a slot"; });
+  Slots::Taken held = slots.Take(id, Slots::kPlain, MonoTime(), {}).taken.value();
+  ASSERT_TRUE(slots.Take(id, Slots::kThrottled, MonoTime(), {}).taken.has_value());
+  slots.Take(id, Slots::kThrottled, MonoTime(), [](auto) { ADD_FAILURE() << "it needs a slot"; });
   std::string served;
   const auto wait = [&](int count) {
     for (int i = 0; i < count; ++i) {
-      slots.Take(id, Slots::kPlain, [&](const std::optional<Slots::Taken>& slot) {
+      slots.Take(id, Slots::kPlain, MonoTime(), [&](const std::optional<Slots::Taken>& slot) {
         served += slot.has_value() ? "S" : "-";
         held = slot.value_or(held);
       });
@@ -344,8 +345,8 @@ TEST(StampSlotsTest, BusyTopicsLeaveIdsForTheFirstWriteOfOthers) {
   Slots slots(1'024, take, [](TopicId) { return true; });
   for (uint64_t topic = 2; topic < 200; ++topic) {
     const PartitionId id{TopicId(topic), 0};
-    ASSERT_TRUE(slots.Take(id, Slots::kPlain, {}).taken.has_value()) << topic;
-    for (int i = 0; i < 100; ++i) slots.Take(id, Slots::kPlain, {});
+    ASSERT_TRUE(slots.Take(id, Slots::kPlain, MonoTime(), {}).taken.has_value()) << topic;
+    for (int i = 0; i < 100; ++i) slots.Take(id, Slots::kPlain, MonoTime(), {});
   }
 }
 

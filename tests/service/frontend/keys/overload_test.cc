@@ -112,6 +112,20 @@ TEST(OverloadTest, ABurstKeepsItsStampsIfItsLeaderDiesAfterTheFirstAnswer) {
     EXPECT_EQ(cluster.CountStored(id, absl::StrCat(i)), 1);
 }
 
+TEST(OverloadTest, AnOldSlowAnswerCostsNoStampInALaterFailover) {
+  KeyCluster cluster(WithFewSlots());
+  const PartitionId id = cluster.Create("cfg");
+  const int node = cluster.Beside(id);
+  for (int other = 1; other <= 3; ++other) cluster.node(other).SlowDisk(milliseconds(800));
+  ASSERT_EQ(cluster.Call(node, PutOf("cfg", "k/", "slow")).reason(), "OK");
+  for (int other = 1; other <= 3; ++other) cluster.node(other).SlowDisk(Duration::zero());
+  cluster.RunFor(seconds(10));
+  cluster.node(cluster.LeaderOf(id)).Pause(seconds(15));
+  SentPuts puts;
+  while (puts.size() < 100) SendNextPut(cluster, node, "cfg", seconds(10), &puts);
+  EXPECT_EQ(CountSuccesses(cluster, puts), puts.size());
+}
+
 TEST(OverloadTest, AFailoverFailsNoPutWhenTheProducerIdsRunOut) {
   ExpectOnlyPlantFails(Plant::kWriteWithoutIdGoesAtOnce, [] {
     SimOptions options = CalmKeyOptions();
