@@ -1,7 +1,7 @@
 """The run `goodput`: the rate of timely answers when more calls arrive than the nodes can serve.
 
 Closed loops of growing size find the highest sustained rate. An open loop then offers a multiple of
-it. All calls go to a follower, because the path through it has every queue.
+it. Most calls go to a follower, because the path through it has every queue.
 """
 
 import contextlib
@@ -18,7 +18,8 @@ from key_cluster import FLAGS, Case, KeyCluster, run_cases
 from processes import Failure, Run
 from session import Session
 
-CALLS = ("put", "append", "get")
+WRITES = ("put", "append")
+CALLS = (*WRITES, "get")
 FSYNC_MS = 800
 TOPICS = 24
 # The client shares the cores with the nodes, so it cannot offer much more than they can serve.
@@ -44,12 +45,21 @@ class Setting:
     # The first closed loop, and the time that each needs to become steady.
     callers: int = 64
     warmup: float = 0.5
+    # Independent clients do not queue behind the streams of one connection.
+    connections: int = 16
+    at_leader: bool = False
+    value_bytes: int = 256
+    calls: Sequence[str] = CALLS
 
 
+_SLOW = Setting(f"fsyncs of {FSYNC_MS} ms", slow_fsyncs=True, deadline=5, callers=1024, warmup=3)
 SETTINGS = {
     "fast-disks": Setting("one topic"),
-    "slow-disks": Setting(f"fsyncs of {FSYNC_MS} ms", slow_fsyncs=True, deadline=5, callers=1024,
-                          warmup=3),
+    "slow-disks": _SLOW,
+    "one-connection": replace(_SLOW, label=f"{_SLOW.label}, one connection to the leader",
+                              connections=1, at_leader=True, calls=WRITES),
+    "large-values": replace(_SLOW, label=f"{_SLOW.label}, values of 250 kB", callers=16,
+                            value_bytes=250_000, calls=WRITES),
     "many-topics": Setting(f"{TOPICS} topics", TOPICS),
     "no-controller": Setting(f"{TOPICS} topics, silent controller", TOPICS, silent_controller=True),
 }
@@ -83,8 +93,10 @@ def _started(case: Case, system: str, setting: Setting) -> Iterator[KeyCluster]:
 
 def _loop(one: KeyCluster, setting: Setting, verb: str, size: float, warmup: float,
           seconds: float) -> Run:
-    follower = one.leader("t") % len(NODES) + 1
-    return one.call("t", verb, size, follower, setting.topics, setting.deadline, warmup, seconds)
+    leader = one.leader("t")
+    node = leader if setting.at_leader else leader % len(NODES) + 1
+    return one.call("t", verb, size, node, setting.topics, setting.deadline, warmup, seconds,
+                    setting.connections, setting.value_bytes)
 
 
 def _is_busy(run: Run) -> bool:
@@ -118,10 +130,14 @@ def _measure(one: KeyCluster, setting: Setting, call: str) -> None:
         time.sleep(SILENCE_SECONDS)
     # After this time, a queue without a limit holds only calls that are past their deadline.
     warmup = setting.deadline / (OFFERS[limit] - 1) + 1
+    seconds = one.seconds
+    if limit == "fsyncs":
+        # The log must first commit the writes that came before the overload showed.
+        warmup, seconds = 6 * setting.deadline, 4 * setting.deadline
     rate = sustained[RATE]
     while True:
         offered = OFFERS[limit] * rate
-        run = _loop(one, setting, f"offer-{call}", offered, warmup, one.seconds)
+        run = _loop(one, setting, f"offer-{call}", offered, warmup, seconds)
         if run[RATE] < GROWTH_MIN * rate:
             break
         # The closed loops have missed the highest rate, so this was less than the wanted overload.
@@ -135,7 +151,7 @@ def _case(setting: Setting, case: Case) -> None:
     session = case.session
     if setting.slow_fsyncs:
         lead.build_go("tests/bench/slow_sync.go", session.place.folder / "slow_sync")
-    for call in session.options.calls:
+    for call in (call for call in session.options.calls if call in setting.calls):
         for side in session.turns(case.sides):
             with (session.attempt(f"{case.row(side.name)}, {call}"),
                   _started(case, side.name, setting) as one):

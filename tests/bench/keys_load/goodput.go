@@ -6,6 +6,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -17,10 +18,8 @@ import (
 )
 
 const (
-	floodNumbers = "NODE TOPICS DEADLINE WARMUP SECONDS"
-	// Independent clients do not queue behind the streams of one connection.
-	floodConnections = 16
-	floodedKeys      = 100
+	floodNumbers = "NODE TOPICS DEADLINE WARMUP SECONDS CONNECTIONS VALUE_BYTES"
+	floodedKeys  = 100
 	// A refused caller of a closed loop would otherwise spin.
 	refusalRest = 100 * time.Millisecond
 )
@@ -60,7 +59,7 @@ func (b bench) newFlood(call floodedCall, n []float64) *flood {
 	for number := 1; number < int(n[1]); number++ {
 		f.topics = append(f.topics, fmt.Sprint(b.topic, number))
 	}
-	for range floodConnections {
+	for range int(n[5]) {
 		f.links = append(f.links, b.connect(b.addresses[int(n[0])-1], "", 0).(quorumStore))
 	}
 	count := max(len(f.topics), len(f.links))
@@ -68,6 +67,8 @@ func (b bench) newFlood(call floodedCall, n []float64) *flood {
 		check(f.target(number).appendKeys(b.ctx, value, f.keys...))
 		check(call(b.ctx, f.target(number), f.keys[0]))
 	})
+	value = make([]byte, int(n[6]))
+	rand.Read(value)
 	f.begin = time.Now().Add(seconds(n[3]))
 	f.end = f.begin.Add(seconds(n[4]))
 	return f
