@@ -224,11 +224,12 @@ func (t *lockTurn) ask(w *routeOptions) *Error {
 	r := c.nodes.route(t.queueing, *w)
 	defer r.close()
 	r.require(timeout, timeout+answerGrace)
+	// A retry by gRPC would repeat the old value of Waited, and so lose the place in the queue.
 	answer, err := c.turns.AwaitTurn(r.ctx, &pb.AwaitTurnRequest{
 		ClusterId: c.clusterID, Topic: t.kv.topic, Partition: t.kv.options.Partition,
 		KeyKind: &pb.AwaitTurnRequest_BinaryKey{BinaryKey: []byte(t.name.key)},
 		Waited:  durationpb.New(time.Since(t.began)), Timeout: durationpb.New(timeout),
-	}, grpc.WaitForReady(true))
+	}, grpc.WaitForReady(true), grpc.MaxRetryRPCBufferSize(0))
 	if t.called = answer.GetCalled(); err == nil {
 		return nil
 	}
