@@ -168,6 +168,9 @@ class MonitoringTest(unittest.TestCase):
         wait("bytes of the topic", lambda: self.panel("Bytes by topic", "topic").get("orders"))
 
     def test_2_each_metric_of_an_alarm_exists(self) -> None:
+        # Only a topic with a history has the series about it.
+        self.cluster.create_topic("settings", config={
+            "cleanup.policy": "compact", "key.partitioner": "murmur2", "history.ms": "86400000"})
         subprocess.run([program("promtool"), "check", "metrics"], check=True,
                        input=self.cluster.await_page(1, "metrics").encode())
         for rule in alarms():
