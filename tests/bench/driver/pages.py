@@ -81,8 +81,10 @@ def _setup(runs: Sequence[Run]) -> list[str]:
 
 def _warmup(runs: Sequence[Run]) -> list[str]:
     kafka = [run for run in runs if "tuning" in run]
+    worst = max(run["compiler_cpu_share"] for run in kafka)
     return [f"Kafka warmed up for {kafka[0]['warmup_seconds']:g} s. In the median load, its JIT "
-            f"compilers still used {100 * median(kafka, 'compiler_cpu_share'):.0f} % of a core."]
+            f"compilers still used {100 * median(kafka, 'compiler_cpu_share'):.0f} % of a core.",
+            f"In the worst they used {100 * worst:.0f} %, which understates Kafka's speed there."]
 
 
 def fill(pages: Sequence[str], runs: Sequence[Run]) -> list[str]:
