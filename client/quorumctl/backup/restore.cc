@@ -46,16 +46,29 @@ Examples:
   aws s3 cp s3://bucket/monday.tar - | quorumctl restore --all --from=-
 
 The files are verified first. Records keep their offsets, but each topic gets a new id, which fences
-the consumers and producers of the old topic. After an interruption, the same command resumes. After
-a success it changes nothing; use --replace-id to roll back to the same backup again. Given a
-directory of backup --into, the command uses the newest backup. A backup that cannot fit on the
-disks is refused before anything changes.
+the consumers and producers of the old topic. Given a directory of backup --into, the command uses
+the newest backup. quorumctl verify --help describes tar files and incomplete backups.
 
-Fencing tokens rise above those of a replaced topic. If the old topic is deleted, unavailable or in
-another cluster, give its highest epoch with --after-epoch. Both need format level 3.
+The command stops at the first topic that fails, and keeps the earlier ones. After an interruption,
+the same command resumes. After a success it changes nothing. You need --replace-id to roll back to
+the same backup again, or if the restored topic has lost a partition.
+
+The replication factor is that of the topic's largest assignment, unless you give --replicas. Nodes
+that are down get replicas too, if that is necessary and a majority of the replicas is on live
+nodes.
+
+A backup that cannot fit on the disks is refused before anything changes. The check for disk space
+counts replaced topics and garbage as free. An upload waits up to two minutes, or for --timeout, for
+the nodes to free that space.
+
+Fencing tokens rise above those of a replaced topic. The command warns if it cannot ask all the old
+leaders. If the old topic is deleted, unavailable or in another cluster, give its highest epoch with
+--after-epoch. Both need format level 3. --after-epoch applies only when the topic is created.
 
 With -o json, endOffsets has the end of the restored records of each partition. A consumer that was
-ahead of the backup gets RECORDS_LOST until you set its position to that end.)";
+ahead of the backup gets RECORDS_LOST until you set its position to that end. A reader can start
+among the restored records only with the restored topic's id, as in tail --from=OFFSET --id=ID, and
+not in a compacted topic.)";
 
 struct Restore : Command {
   // Empty: all topics of the backup.

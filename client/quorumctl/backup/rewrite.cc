@@ -42,10 +42,12 @@ The command writes a new backup for quorumctl restore, and needs no cluster. Sto
 producers before you take the first backup. Records keep their offsets, and each key its order.
 
 --partitions moves each key to the partition that the murmur2 partitioner chooses. Every key must be
-in that partition under the old count too. Records without a key stay in place, but --compact
-refuses them. --keys also refuses a key that is not in the partition of its hash.
+in that partition under the old count too. With one partition, every key passes that check, so a
+forgotten --key-delimiter goes unnoticed. Records without a key stay in place, but --compact refuses
+them. --keys also refuses a key that is not in the partition of its hash.
 
-A refusal has exit code 5. After an interruption, run the same command again.)";
+The command refuses an application's snapshot. A refusal has exit code 5. After an interruption, run
+the same command again.)";
 
 struct Rewrite : Command {
   std::string name;
