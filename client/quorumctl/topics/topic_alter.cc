@@ -170,13 +170,23 @@ Examples:
 
 An empty value restores the default. quorumctl topic create --help lists the settings.
 
-Added partitions are empty and no record moves, so a keyed topic is refused without --force. Use
-quorumctl rewrite to repartition such a topic, or to switch to cleanup.policy=compact. Add
+--partitions needs one live node per replica. Added partitions are empty and no record moves, so a
+keyed topic is refused without --force. The command refuses a topic whose policy is compact or
+snapshot, or if it finds a key in a sample of any partition's oldest and newest records. Add
 partitions to a topic's consumer groups first, with --force.
 
-New replicas catch up in the background, which quorumctl status shows. They are refused without
---force if they cannot fit. To choose their nodes, or to lower the replication factor, use
-quorumctl quorum alter.)");
+The server itself checks no records, and refuses a topic with key.partitioner, which can never grow.
+Growth is also refused if the topic predates a recovery of the metadata log, because an absent node
+may hold partitions that the recovered log does not know. Use quorumctl rewrite to repartition a
+topic that is refused, or to switch to cleanup.policy=compact.
+
+--replicas needs that many live nodes, and prefers other racks, then the least loaded nodes. New
+replicas catch up in the background, which quorumctl status shows. To choose their nodes, or to
+lower the replication factor, use quorumctl quorum alter.
+
+New replicas are refused without --force if they cannot fit. That check counts garbage as free, and
+ignores nodes that are down. Each command that copies replicas has it, and skips it with
+--force.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

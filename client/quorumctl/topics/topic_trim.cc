@@ -39,7 +39,10 @@ const Verb<TopicTrim> kTopicTrim("topic trim", R"(Delete the oldest records of a
 Examples:
   quorumctl topic trim events:0 --before=1000
 
-The topic needs cleanup.policy=delete.)");
+The topic needs cleanup.policy=delete.
+
+Records that a release before 0.8.0 wrote without a policy form one segment, which expires only as a
+whole, so trim them to free their space sooner.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl
