@@ -27,9 +27,11 @@ Examples:
   quorumctl node drain 4 --cancel
 
 Keep the node running until it is drained; then it may stop permanently. The drain is refused if the
-other nodes cannot hold its replicas, unless --reduce allows a lower replication factor. --wait has
-no limit unless --timeout is given. After a timeout the exit code is 6, and the drain continues. The
-command is idempotent.)";
+other nodes cannot hold its replicas, unless --reduce allows a lower replication factor.
+
+--wait has no limit unless --timeout is given. After a timeout the exit code is 6, and the drain
+continues. The command is idempotent. --cancel calls a drain off, but the moves that have begun go
+on.)";
 
 struct NodeDrain : Command {
   NodeId id;

@@ -37,10 +37,15 @@ Concurrent commands for several nodes take turns, the highest id first. The comm
 node that has lost files which its next start needs, because it may hold the last copy.
 
 It does not wait if waiting cannot help: for partitions with a replication factor below 3 or without
-a majority, if all nodes are stopping, or if the node has not joined or does not answer. A node with
-an id above 3 is drained while it waits for a higher node that is down.
+a majority, if all nodes are stopping, or if the node has not joined or does not answer. A node
+counts as not answering once it is silent for 10 s, or for half of --timeout if that is less. A node
+with an id above 3 is drained while it waits for a higher node that is down.
 
-With --direct, the command still contacts the peer ports of other nodes.)";
+On a secured cluster, give the command the operate role. With only observe, its stop notice delays
+other nodes, but cannot signal a cluster shutdown.
+
+To reach another node behind a mapped port, list that port in --bootstrap. With --direct, the
+command still contacts the peer ports of other nodes.)";
 
 std::optional<std::string> ParseOneAddress(const std::string& text) {
   const auto list = ParseBootstrap(text);

@@ -15,7 +15,8 @@ Examples:
   quorumctl node remove 2 --lost
 
 The node's data directory can never rejoin. Drain the node first if it has replicas. Use --lost only
-for a node that is down and whose disk is permanently gone.)";
+for a node that is down and whose disk is permanently gone. Replicas that no node can take wait for
+a new node, and quorumctl status counts them.)";
 
 struct NodeRemove : Command {
   int32_t id = 0;

@@ -72,6 +72,10 @@ Examples:
   quorumctl topic create owners --config=cleanup.policy=compact
   quorumctl topic create events --config=cleanup.policy=delete --config=retention.ms=7d
 
+The default replication factor is three, even while one of three nodes is down. With one live node,
+or in a two-node cluster, a new topic gets fewer replicas until you raise them, and the command
+warns.
+
 Settings:
   cleanup.policy   none keeps all records, delete applies retention, compact keeps each key's latest
                    value, snapshot lets an application replace records with its state. It cannot
