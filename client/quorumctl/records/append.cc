@@ -51,11 +51,17 @@ record, and a batch ends after --batch lines, when the input pauses, or at the s
 is retried until --timeout, and deduplicated, so it is appended exactly once or not at all.
 
 The command stops at Ctrl-C, and at the first line that is invalid or not committed. The error names
-that line. All earlier lines are in the log. If the line was refused, no later one is.
+that line. All earlier lines are in the log. If the line was invalid or unreadable, or was refused
+in an import into one partition, no later one is. After an unknown outcome, the log may hold a
+prefix of the lines from there on, so resume with the first line that the log lacks.
 
 Given a topic, each record needs a key, which picks the partition as in Kafka (murmur2). If one
 partition fails, the others may already hold later lines. An import that resumes at the named line
 duplicates those, but each key ends up with the correct last value.
+
+Without --keep-partitions, each record goes to the partition of its key's hash, and the command
+warns if that moves a record. With the flag, it warns if a key hashes to another partition, because
+lookups and tombstones would miss that key.
 
 Unless --keep-bytes is given, Windows line endings and byte order marks are stripped, and UTF-16 is
 refused. Plain lines lose them only if the first line has them too. With --key-separator or
