@@ -38,6 +38,9 @@ The command prints a URL, and serves it on 127.0.0.1 until Ctrl-C. The page is r
 your credentials. The URL contains a secret that changes at each start. Do not share it, because any
 local user who has it can read what you can.
 
+Suggested commands carry the console's connection flags, but not its environment variables. The page
+polls every second without rechecking, so elections briefly appear as problems.
+
 With ACLs, the console needs the observe role, and the read role to show a topic's records.
 
 With -o json the command prints {"url": ...}. It exits with 1 if its port is in use. Its calls

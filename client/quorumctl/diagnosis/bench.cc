@@ -42,10 +42,14 @@ Examples:
   quorumctl bench --rate=2000 --size=1KiB -o json | jq .latencyMs.p99
 
 The command creates a topic with a random name, appends random bytes, and deletes the topic, even
-after Ctrl-C. It touches no other topic, but slows other clients: use --rate on a cluster in
-production. It needs the manage role on 'quorumctl-bench-*', or on the names of --prefix.
+after Ctrl-C. Only SIGKILL or a failed deletion leaves the topic behind. The topic retains 10
+minutes or about 1 GiB.
 
-The limits are 1 MB per record, 4 MB per append, and 1 GiB in flight.)";
+The command touches no other topic, but slows other clients: use --rate on a cluster in production.
+It needs the manage role on 'quorumctl-bench-*', or on the names of --prefix.
+
+With --rate, latency counts from the scheduled send time. The limits are 1 MB per record, 4 MB per
+append, and 1 GiB in flight.)";
 
 // The defaults of a node's --record-bytes-max and --batch-bytes-max, less the framing.
 constexpr int64_t kBenchValueBytesMax = 1'000'000;

@@ -30,10 +30,16 @@ Examples:
   quorumctl doctor --bundle=quorum-bundle.json
 
 The checks cover nodes, versions, clock skew, fsync latency, free space, links in both directions,
-racks, partitions and certificates. The command is read-only, and needs the observe role. A bundle
-adds each node's flags, metrics and latest warnings. It names hosts, paths and topics, but contains
-no record, key or bearer token. The exit code is 10 for a warning or worse, and otherwise 11 if a
-check was skipped.)";
+racks, partitions and certificates. The command is read-only, and needs the observe role. If a
+problem may be transient, it rechecks after 3.5 s, to ignore leader elections. Behind mapped ports,
+list every node in --bootstrap.
+
+-o json prints verdict, findings, cluster and nodes. A bundle adds topics, quorums, flags, metrics
+and each node's last 200 warnings. It names hosts, paths and topics, but contains no record, key or
+bearer token.
+
+The exit code is 10 for a warning or worse, and otherwise 11 if a check was skipped. Notes, such as
+a replication factor below 3 or a full producer table, exit with 0.)";
 
 struct Doctor : Command {
   std::optional<std::string> bundle;

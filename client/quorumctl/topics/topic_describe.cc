@@ -83,7 +83,12 @@ struct TopicDescribe : Command {
 const Verb<TopicDescribe> kTopicDescribe("topic describe", R"(Show a topic's settings and replicas.
 
 Examples:
-  quorumctl topic describe orders)");
+  quorumctl topic describe orders
+
+This command and quorumctl status show a topic's keys, their memory, leases, watchers and nearest
+limit ("keys" in JSON). These commands load no key table. So they count only the tables that the
+responding nodes have in memory, as of each table's last use. A tenant sees these figures for a
+topic that it names.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -72,8 +72,9 @@ Examples:
   quorumctl topic list -o raw
   quorumctl topic list --internal -o json | jq -r '.topics[].name'
 
-SIZE counts the log and the snapshot of one replica of each partition. "~" marks an estimate for
-records from before format level 3. "?" means that a leader is missing or runs an older version.)");
+SIZE counts the log and the snapshot of one replica of each partition, without RocksDB's overhead
+(sizeBytes in JSON). "~" marks an estimate for records from before format level 3. "?" means that a
+leader is missing or runs an older version.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl
