@@ -354,12 +354,33 @@ These keys are kept as they are, and listed with the reason:
   ttl          it has or had a TTL, and a lock must never return
   key-size     it is empty or above 4 KiB, so only append can write it
   value-size   a Put refuses its old value, which --dry-run does not foresee
-Those that were written in the period may still be damaged. They come first, and have inPeriod in
-JSON. After an undo that began too late, repeat it with the right --since and --also-repeated.
+
+The warnings, and what to do:
+  kept keys were written in the period
+      The mistake touched them, and somebody wrote them again. They come first, and have
+      "inPeriod":true in JSON. Check them, and take old values from get --at.
+  --until is exclusive
+      Kept writes have exactly that time, as when you copy it from the last bad write. Repeat the
+      command with the printed times.
+  kept keys were only given values of the period again
+      An earlier undo began too late, and restored bad values. Repeat the command with the right
+      --since and --also-repeated, which still keeps other later work.
+  --since lies before the creation
+      No key has an old value, so all keys of the period are deleted. Check the time and its zone.
+  this machine's clock is behind or ahead
+      Ages and now are off by that much. If the log is over a minute ahead of this machine, undo
+      counts them by the leaders' clock. Copy the times from quorumctl history.
+  writes share a time with an earlier batch
+      A clock had jumped ahead, so these writes may be older than --since. Check them in
+      quorumctl history, and undo single keys.
+
+Undo refuses a log whose time is ahead of both your machine and its leaders by over a minute. A
+log's time never falls, so after a clock jump good and bad writes share one time.
 
 An undo is not atomic. If it is interrupted, repeat it with the absolute times that it has printed.
 It only appends, so versions rise, and it prints the command that reverses it. It does not restore
-headers.)");
+headers. If another writer creates and deletes a key during the undo, its old value may still
+return, because the key looks untouched.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl
