@@ -9,12 +9,13 @@
 //     std::visit(Overloaded{
 //         [&](TailRecords& records) {
 //           for (TailRecord& record : records.records) Apply(record);
-//           Remember(records.topic_id, records.next_offset);  // All that a restart needs.
+//           // All that a restart needs.
+//           Remember(records.topic_id, records.next_offset, records.last_epoch);
 //         },
 //         [&](TailReplayed&) { BeginToAct(); },  // The state is up to date.
 //         [&](TailReset& reset) { if (reset.snapshot) ForgetEverything(); },
 //         [&](TailSnapshotPiece& piece) { Load(piece.data); },
-//         [&](TailSnapshotEnd& end) { Remember(end.topic_id, end.next_offset); },
+//         [&](TailSnapshotEnd& end) { Remember(end.topic_id, end.next_offset, end.last_epoch); },
 //         [&](TailProgress&) {},
 //         [&](TailEnd&) {},
 //         [&](TailFailure& failure) { Report(failure.error); },

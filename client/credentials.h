@@ -31,6 +31,8 @@ namespace quorum::client {
 
 class TokenFile;
 
+// These options and ClientOptions::direct match quorumctl's flags. A failed handshake appears as
+// "no node could be reached"; quorumctl with the same files shows the cause.
 struct CredentialOptions {
   // Use TLS even without `tls_dir`, with the CAs of the system.
   bool tls = false;

@@ -7,7 +7,8 @@
 //     if (!IsConflict(outcome)) return outcome;
 //   }
 //
-// Each GetKey is a call. To read many keys, or one often, keep a KeyedTable.
+// Each GetKey is a call. To read many keys, or one often, keep a KeyedTable. Prefer KV (kv.h),
+// unless a named producer must fence the write.
 //
 // Thread: any, but GetKey not in a callback of the client. The client must live until it returns.
 

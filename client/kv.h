@@ -211,6 +211,8 @@ class KV {
   // All pages, ordered by partition and then by key. They are not one snapshot.
   Result<std::vector<KeyEntry>> List(const std::string& prefix, ListOptions options = {}) const;
 
+  // A Put with a TTL and no condition times out after a third of its TTL, or 5 s if that is longer,
+  // so that you can repeat it in time. A shorter timeout in KVOptions::call still holds.
   Result<KeyEntry> Put(const std::string& key, std::string value,
                        const PutOptions& options = {}) const;
   // Without a condition, an absent key is no error.

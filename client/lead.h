@@ -98,15 +98,18 @@ class Shard {
   // Null if the key has no value. Valid until the table changes.
   const TableRow* Find(const std::string& key) const;
 
-  // Needs LeadOptions::follow. Applies the records that have arrived, and returns the keys that any
-  // producer has set or deleted since the last call, or since the function began. If there is none,
-  // it waits for one while the state is kOwned, at most for `time_max`.
+  // Applies the records that have arrived, and returns the keys that any producer has set or
+  // deleted since the last call, or since the function began. If there is none, it waits for one
+  // while the state is kOwned, at most for `time_max`. CHECKs that LeadOptions::follow is set.
   virtual std::set<std::string> AwaitChanges(Duration time_max);
   std::set<std::string> AwaitChanges();
 
   // Appends all records or none, at most once, and waits for the outcome. The shard is lost if the
   // outcome is unknown or the producer is fenced. The next owner's table then tells what happened.
   // After a commit, the table shows the records, or the shard is lost.
+  //
+  // A pipeline passes the results of a whole TailRecords event and their position to one Append, so
+  // they share a commit.
   virtual AppendOutcome Append(std::vector<v1::Record> records) = 0;
   AppendOutcome Put(std::string key, std::string value);
   AppendOutcome Delete(std::string key);
@@ -156,6 +159,7 @@ struct LeadOptions {
   std::function<void(uint32_t partition, const Error&)> on_error = nullptr;
 };
 
+// Admin::DescribeOwners and OwnersWatch find the owners.
 class Member {
  public:
   // If the function returns while it owns its partition, the member keeps the partition, and calls

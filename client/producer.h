@@ -43,6 +43,9 @@
 // Memory is bounded: while ProducerOptions::buffer_bytes_max is used up, Append waits, at most
 // until the append's own deadline. Then the append is refused, and nothing was sent.
 //
+// A busy producer allocates several objects for each record. Link tcmalloc, which does that faster
+// than glibc's `malloc`.
+//
 // Thread: any. Callbacks run on the client's thread and must not block. They may call Append, which
 // does not wait there, but refuses the append if there is no room. The producer has no thread of
 // its own. Ownership: it may outlive the client, whose end decides all appends. The producer's
@@ -131,7 +134,8 @@ class Producer {
 
   // Goes on with an identity that the partition has bound to this producer's name for somebody
   // else, such as a grant of Lead (lead.h), instead of fencing it. The identity must not have
-  // appended yet. Earlier appends to the partition are decided as by Drop.
+  // appended yet. Earlier appends to the partition are decided as by Drop. CHECKs that the producer
+  // has a name.
   void Adopt(const PartitionName& partition, const ProducerIdentity& identity);
 
   // Decides all appends to the partition as the destructor does, and refuses later ones until

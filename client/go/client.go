@@ -65,7 +65,8 @@ type Client struct {
 //
 // A name leads to one of its addresses. If that node cannot serve, the client also connects to the
 // name's other addresses, unless it has [WithDirect] or a dialer of its own. With HTTPS_PROXY,
-// NO_PROXY must cover those addresses too.
+// NO_PROXY must cover those IP addresses too. With one address, a client opens up to three spare
+// connections to get past a failed node.
 //
 // The client stays in the cluster of that first answer, and ignores addresses that lead to another
 // one. With grpc.WithDefaultServiceConfig, the balancer of that config chooses the nodes. The

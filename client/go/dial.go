@@ -32,6 +32,16 @@ var ServiceConfig string
 // The options are [WithTLS], [WithTLSDir], [WithTLSConfig], [WithTLSServerName], [WithToken],
 // [WithTokenFile], [WithTokenFunc], [WithDirect] and those of gRPC, which replace those of Dial.
 // Dial fails if it cannot use one of the files.
+//
+// A seed with an invalid port counts as a node that is down. [Connect] and Dial fail at once if all
+// seeds have one, unless an option of gRPC is set, which may be a dialer.
+//
+// The connection obeys HTTPS_PROXY, also without TLS. NO_PROXY must match each node's address,
+// including those that Connect discovers. For a "dns:///" name, it must match the resolved IP
+// addresses, not the name. [grpc.WithNoProxy] turns the proxy off.
+//
+// For single records that need more than 15 s on a slow link, raise the Timeout of
+// [grpc.WithKeepaliveParams], and that of [ProducerOptions].
 func Dial(nodes string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	list, err := parseNodes(nodes, options)
 	if err != nil {

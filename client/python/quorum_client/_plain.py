@@ -56,6 +56,8 @@ def connect(
 ) -> "Client":
     """Connects to a cluster, and waits for its first answer.
 
+    The client keeps the last valid content if a file is missing or corrupt when it is read again.
+
     Args:
         bootstrap: HOST:PORT of some nodes, as a list or with commas.
         tls: True uses TLS even without `tls_dir`, with the CAs of the system. A `Pem` gives the
@@ -159,7 +161,8 @@ class Client:
         return KV(self._core.kv(topic, partition), self._thread)
 
     def keys(self) -> KeyStub:
-        """Returns the stub of KeyService, with this client's nodes and credentials."""
+        """Returns the stub of KeyService and HistoryService, with this client's nodes, credentials
+        and retries."""
         return KeyStub(self._core.keys(), self._thread)
 
     def producer(

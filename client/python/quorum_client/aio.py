@@ -9,6 +9,9 @@
 A client and all that it makes belong to one event loop, and callbacks run in that loop. Any wait
 may be cancelled. A tail loses no record by that. A cancelled append is withdrawn if it was not sent
 yet, so its outcome is unknown, and the producer goes on.
+
+gRPC may log `PollerCompletionQueue` errors if two event loops use `grpc.aio`. The blocking
+interface counts as one.
 """
 
 import asyncio
@@ -164,7 +167,8 @@ class Client(_Opens):
         return KV(self._core.kv(topic, partition))
 
     def keys(self) -> KeyStub:
-        """Returns the stub of KeyService, with this client's nodes and credentials."""
+        """Returns the stub of KeyService and HistoryService, with this client's nodes, credentials
+        and retries."""
         return self._core.keys()
 
     def producer(

@@ -185,7 +185,12 @@ public interface QuorumClient extends AutoCloseable {
       this.bootstrap = bootstrap;
     }
 
-    /** Limits all attempts of one call, except the appends of shards. The default is 30 s. */
+    /**
+     * Limits all attempts of one call, except the appends of shards. The default is 30 s.
+     *
+     * <p>It also limits opening a table, so raise it on a slow link. Heartbeats wait there behind
+     * large messages, so raise {@code lead.timeout.ms} too.
+     */
     public Builder timeout(Duration timeout) {
       timeoutMs = Checks.positiveMillis("timeout", timeout);
       return this;
@@ -232,7 +237,11 @@ public interface QuorumClient extends AutoCloseable {
       return this;
     }
 
-    /** Expects this DNS name in the nodes' certificates, instead of their host names. */
+    /**
+     * Expects this DNS name in the nodes' certificates, instead of their host names. It must be a
+     * DNS name, not a URI, and also becomes the HTTP/2 authority. A host such as {@code quorum_1}
+     * needs it with TLS, because Java matches no certificate against a name with an underscore.
+     */
     public Builder tlsServerName(String name) {
       tlsServerName = Addresses.checkHost("tlsServerName", name);
       return this;

@@ -6,7 +6,8 @@
  * cluster answers an interrupt with a {@link io.quorum.client.QuorumException}, which tells the
  * outcome, and keeps the thread's interrupt flag.
  *
- * <p>Later releases may add methods to the interfaces, so implement them only as test doubles.
+ * <p>Later releases may add methods to the interfaces, so implement them only as test doubles. The
+ * package {@code io.quorum.client.internal} may change in any release.
  */
 @NullMarked
 package io.quorum.client;
