@@ -185,7 +185,7 @@ class KeyLock {
   const std::string& value() const;
 
   // Like KV::Txn, but a conflict if the key is no longer this holder's. All keys must be in the
-  // lock's partition.
+  // lock's partition. After a conflict, retry only while Held returns true.
   Result<std::vector<KeyEntry>> Txn(KeyTxn txn) const;
 
  private:
@@ -213,6 +213,8 @@ class KV {
 
   // A Put with a TTL and no condition times out after a third of its TTL, or 5 s if that is longer,
   // so that you can repeat it in time. A shorter timeout in KVOptions::call still holds.
+  //
+  // Returns the new entry with its value, for later conditions.
   Result<KeyEntry> Put(const std::string& key, std::string value,
                        const PutOptions& options = {}) const;
   // Without a condition, an absent key is no error.

@@ -150,6 +150,7 @@ struct LeadOptions {
   bool follow = false;
   // True: a failure of a function or a table ends only its own shard, which restarts with
   // exponential backoff. Errors of the whole topic, such as ACCESS_DENIED, still end the member.
+  // Backoff grows from 0.1 s to 10 s, and resets after a minute without failures.
   bool restart_on_error = false;
   // True: if a function still runs one `lead.timeout.ms` after the end of its shard, the member
   // leaves the group, so that others get its partitions. It joins again when that has returned.

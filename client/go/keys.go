@@ -27,7 +27,8 @@ type KeyState struct {
 // GetOptions are the options of [Client.Get].
 type GetOptions struct {
 	// Partition is where the key is. By default it is where a new [Producer] would put the key, which
-	// takes one more call.
+	// takes one more call. Name the partition to save that call, if writers place keys themselves, or
+	// if the key was written before the topic grew.
 	Partition *uint32
 	// StaleOK lets a replica answer without asking the leader.
 	StaleOK bool

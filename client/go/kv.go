@@ -16,7 +16,8 @@ import (
 // when a node fails. Keys and values may be any bytes. Any goroutine may use it.
 //
 // A write commits at most once. Its failure is [ErrRefused] or [ErrUnknown], and a false condition
-// is also [ErrConflict].
+// is also [ErrConflict]. A client has at most 64 concurrent stamped writes in a topic, and further
+// ones wait.
 type KV struct {
 	client  *Client
 	topic   string

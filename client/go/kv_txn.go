@@ -56,7 +56,8 @@ type Put struct {
 	TTL time.Duration
 }
 
-// Put sets the value of a key, and returns the new entry. The options may be nil.
+// Put sets the value of a key, and returns the new entry with its value, for later conditions. The
+// options may be nil.
 func (kv *KV) Put(
 	ctx context.Context, key string, value []byte, options *PutOptions,
 ) (KeyEntry, error) {

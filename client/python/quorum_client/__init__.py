@@ -13,6 +13,9 @@ Keys and values may be given as text, which becomes UTF-8, and always return as 
 raises a TypeError, ValueError or OSError that names it, before a request is sent. Only the cluster
 judges a topic's settings. A boolean option takes any value, as `if` does, but "false" or "0" is an
 error, because such a text would count as true.
+
+The package logs to the logger `quorum_client`. It calls log handlers on its event loop, so put a
+slow one behind a `QueueHandler`.
 """
 
 from . import aio

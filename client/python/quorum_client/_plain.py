@@ -147,6 +147,8 @@ class Client:
 
         Args:
             partition: None: where a new producer would put the key, which takes one more call.
+                Name the partition to save that call, if writers place keys themselves, or if the
+                key was written before the topic grew.
             stale_ok: A replica may answer without asking the leader.
         """
         return self._thread.run(self._core.get(topic, key, partition, stale_ok))
@@ -233,8 +235,8 @@ class Client:
             on_change: Gets each key with its new value, or with None after it was deleted, from the
                 first record on. It runs in the client's thread, and must not block.
             saved: The `state()` of an earlier table of this partition.
-            bytes_max: The table fails if its rows need more memory. A snapshot that is being loaded
-                may take as much again.
+            bytes_max: The table fails if its rows need more memory, 4 GiB by default. A snapshot
+                that is being loaded may take as much again.
             timeout: The seconds for the loading, which ends as `Table.sync` does. A large table on
                 a slow link needs more than the client's.
         """
@@ -279,7 +281,8 @@ class Client:
             append_timeout: The seconds for an append of a shard. None: the `timeout` of `connect`
                 if one was given, and otherwise as long as the shard lives.
             restart_on_error: An error of the function or of its table ends only that shard, which
-                starts again after a pause of 0.1 s to 10 s.
+                starts again after a pause of 0.1 s to 10 s. The backoff resets after a minute
+                without failures.
             leave_on_hang: If a function still runs `lead.timeout.ms` after the end of its shard,
                 the member leaves the group until it has returned.
             on_error: Gets the partition and the error for each restart and each hang, also after

@@ -83,7 +83,8 @@ class Watch:
 class KV:
     """The keys of a topic, from `Client.kv`. Any thread may use it.
 
-    A write is retried through failovers, and commits at most once.
+    A write is retried through failovers, and commits at most once. A client has at most 64
+    concurrent stamped writes in a topic, and further ones wait.
 
     Raises:
         ConflictError: A condition was false, so nothing was written.
@@ -118,6 +119,8 @@ class KV:
         if_absent: bool = False,
     ) -> Entry:
         """Sets a key, under at most one condition. None is no condition, and does not mean absent.
+
+        Returns the new entry with its value, for later conditions.
 
         Args:
             ttl: The server deletes the key after so many seconds, unless it is written again. The
@@ -176,7 +179,8 @@ class KV:
 
         Args:
             ttl: The lock outlives a dead holder by so many seconds. 15 outlast a failover.
-            holder: A name for people, in the key's value. None: the host and the process id.
+            holder: A name for people, at the end of the key's value. Characters outside
+                [A-Za-z0-9._-] become "_". None: the host and the process id.
             wait: False gives up at once if another holds the lock.
             timeout: The seconds to wait for other holders. None: no limit.
 

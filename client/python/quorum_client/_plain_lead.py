@@ -23,7 +23,8 @@ class Shard(ShardBase):
 
     Each append is in the log once. After a successor's grant, the log refuses it with FencedError.
     That error and an unknown outcome end the shard, and the partition is granted again. While the
-    partition has no leader, an append waits.
+    partition has no leader, an append waits. The shard also ends if its table does not show a
+    committed `put` within 30 s, regardless of the append timeout.
     """
 
     def __init__(self, core: ShardCore, thread: LoopThread) -> None:

@@ -37,7 +37,8 @@ public final class GetOptions {
 
     /**
      * Names the key's partition. The default is where a new producer would put the key, which takes
-     * one more call.
+     * one more call. Name the partition to save that call, if writers place keys themselves, or if
+     * the key was written before the topic grew.
      */
     public Builder partition(int index) {
       Checks.atLeast("partition", index, 0);

@@ -17,6 +17,8 @@ import java.util.SortedMap;
  * UnknownOutcomeException} if its time ends after it was sent. If a node is lost during the call,
  * that can also happen to a write with {@code ifAbsent} or {@code ifValue}, and to any write on
  * nodes older than 0.6.0.
+ *
+ * <p>A client has at most 64 concurrent stamped writes in a topic, and further ones wait.
  */
 public interface KV {
   /** Returns a view whose calls have this limit instead of the client's {@code timeout}. */
@@ -49,7 +51,7 @@ public interface KV {
     return list(Checks.utf8("prefix", prefix));
   }
 
-  /** Sets a key, and returns its new entry. */
+  /** Sets a key, and returns its new entry with the value, for later conditions. */
   default Entry put(ByteString key, ByteString value, WriteOptions options) {
     return txn(requireNonNull(options, "options").put(key, value)).get(0);
   }

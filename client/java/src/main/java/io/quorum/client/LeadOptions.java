@@ -122,7 +122,10 @@ public final class LeadOptions {
       return this;
     }
 
-    /** Restarts only the shard whose function or table has failed, after 0.1 s to 10 s. */
+    /**
+     * Restarts only the shard whose function or table has failed, after 0.1 s to 10 s. The backoff
+     * resets after a minute without failures.
+     */
     public Builder restartOnError(boolean restartOnError) {
       this.restartOnError = restartOnError;
       return this;

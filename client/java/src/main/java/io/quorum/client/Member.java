@@ -13,8 +13,9 @@ public interface Member extends AutoCloseable {
 
   /**
    * Hands each shard over once its successor has loaded it, for at most the client's timeout. Then
-   * waits until all functions have returned, for at most {@code lead.timeout.ms}. A shard's own
-   * function may call this, and does not wait. An interrupt ends all shards at once.
+   * waits until all functions have returned, for at most {@code lead.timeout.ms}, because a
+   * shutdown hook must return. A shard's own function may call this, and does not wait. An
+   * interrupt ends all shards at once.
    */
   @Override
   void close();

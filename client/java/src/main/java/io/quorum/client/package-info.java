@@ -6,6 +6,9 @@
  * cluster answers an interrupt with a {@link io.quorum.client.QuorumException}, which tells the
  * outcome, and keeps the thread's interrupt flag.
  *
+ * <p>The library runs no user code on the threads of gRPC or of the heartbeats. It logs to the
+ * {@link java.lang.System.Logger} {@code io.quorum.client}, and drops messages while 10,000 wait.
+ *
  * <p>Later releases may add methods to the interfaces, so implement them only as test doubles. The
  * package {@code io.quorum.client.internal} may change in any release.
  */
