@@ -37,7 +37,8 @@ type State interface {
 	// Snapshot captures the state. The returned function is called once to write the capture,
 	// concurrently with later calls of Apply and Restore.
 	Snapshot() func(io.Writer) error
-	// Restore replaces the whole state with a snapshot. An error stops the machine.
+	// Restore replaces the whole state with a snapshot. An error stops the machine. Snapshots are
+	// verified before Restore.
 	Restore(io.Reader) error
 }
 
@@ -141,8 +142,9 @@ func (c *Client) Machine(
 }
 
 // Propose appends a command at most once, and returns the result of its Apply in this instance. A
-// command is one record, so it has the cluster's size limit. An error matches exactly one of
-// [ErrRefused] (never applied), [ErrUnknown] (perhaps applied, now or later) and [ErrResultLost].
+// command is one record, so it has the cluster's size limit, 1 MiB by default. An error matches
+// exactly one of [ErrRefused] (never applied), [ErrUnknown] (perhaps applied, now or later) and
+// [ErrResultLost].
 func (m *Machine) Propose(ctx context.Context, command []byte) (any, error) {
 	// The tail may deliver the command before the response names its offset.
 	key, result := m.name+strconv.FormatInt(m.sequence.Add(1), 36), make(chan any, 1)
@@ -183,7 +185,8 @@ func (m *Machine) View(read func()) {
 func (m *Machine) Done() <-chan struct{} { return m.done }
 
 // Err returns nil while the machine runs, and then the reason why it has stopped. After
-// [ErrTopicReplaced] or [ErrRecordsLost], make a new machine with a new state.
+// [ErrTopicReplaced] or [ErrRecordsLost], make a new machine with a new state. After
+// [ErrBadSnapshot] or [ErrRecordsGone], restore a backup.
 func (m *Machine) Err() error { return m.failure() }
 
 // Close stops the machine, and waits for its last call of the state. Open proposals fail.
