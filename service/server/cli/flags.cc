@@ -117,7 +117,9 @@ std::vector<Flag> FormatFlags(Flags* flags) {
                "cluster. A node with a new disk in a running cluster must use --join."),
       TextFlag("admin", &flags->admin,
                "[stable] format: the first administrators of a new cluster, separated by commas, "
-               "such as cn:admin. Use the same on all initial voters. Not with --join."),
+               "such as cn:admin. Use the same on all initial voters. Not with --join. These "
+               "administrators, and the one of --admin-token-file, are stored only when an empty "
+               "directory is bootstrapped."),
       TextFlag(
           "admin_token_file", &flags->admin_token_file,
           "[stable] format: a file with the output of `quorumctl token new`. Its holder is the "
@@ -133,7 +135,9 @@ std::vector<Flag> FormatFlags(Flags* flags) {
       ParsedFlag("founder", &flags->founder, ParseFounder,
                  "[stable] format: ID@HOST:PORT of the one node that may bootstrap the cluster. It "
                  "does so only if no peer has joined one and no bootstrap marker exists. All other "
-                 "nodes join. So every node may run the same command before each start."),
+                 "nodes join. So every node may run the same command before each start. A waiting "
+                 "founder has formatted nothing, logs the reason, and exits with code 3 on "
+                 "SIGTERM. After a crash, rerun the command."),
       ParsedFlag("found_with", &flags->found_with, ParseAddresses,
                  "[stable] format --founder: the --http-address of the other initial nodes, "
                  "separated by commas. Bootstrap waits until all have answered."),
@@ -144,9 +148,12 @@ std::vector<Flag> FormatFlags(Flags* flags) {
       TextFlag("founding_mark", &flags->founding_mark, IsKubernetesNameOrEmpty,
                "[stable] format --founder: the name of a ConfigMap that marks the namespace as "
                "bootstrapped. It prevents a second bootstrap after all volumes are lost. "
-               "Lower-case letters, digits, - and . only."),
+               "Lower-case letters, digits, - and . only. A formatted founder creates a missing "
+               "marker at each start, which covers upgraded clusters. It gives up after 3 s with a "
+               "warning, because an apiserver outage must not block a node that has data."),
       ParsedFlag("kube_api", &flags->kube_api, ParseHttpsUrl,
-                 "[stable] format --founding-mark: the apiserver, as https://HOST:PORT."),
+                 "[stable] format --founding-mark: the apiserver, as https://HOST:PORT. Its "
+                 "certificate must match this host."),
       For("serve dev format",
           TextFlag(
               "kube_account_dir", &flags->kube_account_dir,
@@ -245,7 +252,9 @@ std::vector<Flag> AddressFlags(Flags* flags) {
       TextFlag("tls_dir", &flags->security.tls_dir,
                "[stable] A directory with tls.crt, tls.key and ca.crt, reloaded every second. It "
                "enables mTLS and ACLs, and the other security flags need it. Default: the node "
-               "serves everybody without TLS, on one port."),
+               "serves everybody without TLS, on one port. It then warns, unless that port is on "
+               "loopback. A node that has run with TLS refuses to start without it, until you "
+               "delete the file `security` in its data directory."),
   };
 }
 
@@ -290,14 +299,16 @@ std::vector<Flag> SizeFlags(Flags* flags) {
           "[advanced] Lets the HTTP/2 windows of incoming connections grow (BDP probing). Without "
           "it, one connection carries 64 KiB of small requests in each round trip, which limits "
           "distant clients that do not batch. Default: off, because clients can then send requests "
-          "before the node has memory for them, and --memory-max does not count these."),
+          "before the node has memory for them, and --memory-max does not count these. If gRPC "
+          "then runs short of memory, it also cancels calls between nodes."),
       NumberFlag(
           "fetch_bytes_max", &serve.shard.fetch_bytes_max, 64 * kKiB, 23 * kMiB,
           "[advanced] Largest size of the records in one Fetch between nodes. 8 MiB fit into "
           "the largest message with room to spare."),
       NumberFlag("scan_bytes_max", &serve.limits.scan_bytes_max, kKiB, kTiB,
                  "[advanced] Most bytes that a Get scans if its partition does not fit "
-                 "--table-memory. 256 MiB take about a second."),
+                 "--table-memory. 256 MiB take about a second. A node runs two scans or loads "
+                 "above 1 MiB at a time."),
       NumberFlag("table_memory", &serve.limits.table_memory, 0, kTiB,
                  "[stable] Bytes of memory for the keys and values that Get, List and conditions "
                  "read; 0: none. If the flag is not given, it is an eighth of the memory of the "
@@ -305,7 +316,8 @@ std::vector<Flag> SizeFlags(Flags* flags) {
       BoolFlag(
           "warm_tables", &serve.limits.warm_tables,
           "[stable] Each replica of a topic with key.partitioner keeps its keys in memory, up to "
-          "half of --table-memory, so that a new leader serves at once. Default: on."),
+          "half of --table-memory, so that a new leader serves at once. Default: on. A table that "
+          "no call has used is evicted first."),
       NumberFlag("record_bytes_max", &serve.limits.record_bytes_max, kKiB, 8 * kMiB,
                  "[stable] Largest size of one record. 1 MiB as in Kafka. It must not exceed "
                  "--batch-bytes-max. A record of about 4 MiB or more needs readers that raise the "
@@ -371,7 +383,8 @@ std::vector<Flag> PlacementFlags(Flags* flags) {
       NumberFlag("leader_return_after_ms", &controller.leader_return_after, 0, kYearMs,
                  "[stable] Delay between this node catching up and reclaiming the partitions whose "
                  "preferred leader it is; 0: never. A minute keeps leaderships away from a node in "
-                 "a crash loop."),
+                 "a crash loop. The delay doubles after each further loss of the leadership, up to "
+                 "an hour."),
       NumberFlag("moves_max", &controller.moves_max, 1, 10'000,
                  "[advanced] No automatic reassignment starts while this many are in progress. The "
                  "cluster controller's value applies. 500 keep a network busy, and the most urgent "
@@ -427,7 +440,8 @@ std::vector<Flag> TimeFlags(Flags* flags) {
       NumberFlag("watermark_delay_ms", &raft.watermark_delay, 0, 1000,
                  "[advanced] How much later a leader tells a follower that records are committed, "
                  "if nobody reads them at that node and no new records come. 5 saves a round trip "
-                 "for most appends; 0 tells it at once."),
+                 "for most appends; 0 tells it at once. Reads at a follower can be this much "
+                 "staler; linearizable ones are not."),
       NumberFlag("client_wait_max_ms", &serve.limits.wait_max, 100, 600'000,
                  "[stable] Maximum wait of a client call, even if its deadline is later. 30000 is "
                  "enough for an election and a retry."),
@@ -458,7 +472,8 @@ usage: quorumd dev [--data-dir=DIR] [FLAGS]
        quorumd idle
 
 dev runs one node for trials and tests, and needs no format. idle only waits for SIGTERM, and keeps
-a container alive for recover. The PLAN - is standard input.
+a container alive for recover. The PLAN - is standard input. dev rejects --cluster-id, --node-id and
+--bootstrap, and its certificates must use the cluster id quorumd-dev.
 
   quorumd format --data-dir=d1 --cluster-id=demo --node-id=1 \
     --directory-id=3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a01 \
@@ -475,7 +490,8 @@ exit codes:
 With every code except 0, the last line on standard error is FATAL reason=TOKEN and an explanation.
 
 --flagfile=PATH reads flags from a file, and may be repeated. The file may have # comments, quotes,
-several flags in a line, and \ at the end of a line. Variables and ~ are not expanded.
+several flags in a line, and \ at the end of a line. Variables and ~ are not expanded. A file may
+have 1 MiB, 10,000 flags, and 64 KiB per line.
 
 flags ('-' and '_' are the same in a name; quorumd VERB --help shows only those of that verb):
 )";
@@ -503,18 +519,23 @@ std::vector<Flag> TlsFlags(Flags* flags) {
                "without an id needs a name without {id}."),
       TextFlag("client_tls_dir", &security.client_tls_dir,
                "[stable] A separate TLS directory for the client port. If it has no ca.crt, that "
-               "of --tls-dir applies. Default: --tls-dir."),
+               "of --tls-dir applies. Default: --tls-dir. Of the CAs in its ca.crt, expiry "
+               "warnings check the one that expires last."),
       ChoiceFlag("client_certificates", &security.client_certificates_required,
                  {{"optional", false}, {"required", true}},
                  "[stable] With --tls-dir: optional or required. required refuses the handshake of "
                  "a client without a certificate, and needs --tls-mode=all."),
       TextFlag("jwt_keys_file", &security.jwt_keys_file,
                "[stable] With --tls-dir: a JWKS file with the keys that sign the JWTs of clients. "
-               "The node reads it again each second. Needs --jwt-issuer and --jwt-audience."),
+               "The node reads it again each second. Needs --jwt-issuer and --jwt-audience. The "
+               "file may have 1 MiB, 32 levels and no duplicate members. Keys that are not for "
+               "RS256 or ES256 signatures are skipped. If keys share a kid, the node tries each."),
       ParsedFlag(
           "jwt_kube_api", &flags->jwt_kube_api, ParseHttpsUrl,
           "[stable] In place of --jwt-keys-file: the apiserver of Kubernetes, as "
-          "https://HOST:PORT. The node fetches the keys of its service accounts from there."),
+          "https://HOST:PORT. The node fetches the keys of its service accounts from there. It "
+          "polls them every 10 s, and caches them during outages. A JWT with an unknown key "
+          "triggers a fetch, and gets a retriable error until the apiserver answers."),
       TextFlag("jwt_issuer", &security.jwt_issuer,
                "[stable] With --tls-dir: the claim iss that a JWT must have."),
       TextFlag("jwt_audience", &security.jwt_audience,
