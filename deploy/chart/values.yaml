@@ -8,14 +8,18 @@ profile: production
 
 # The settings for the network between the nodes. extraFlags override them.
 # default: for any network. To tune failover, put --silence-timeout-ms in extraFlags.
-# regions: the default timeouts, fewer messages for many active partitions, and one rack per region.
+# regions: the default timeouts, and one rack per region. It also sets --watermark-delay-ms=250,
+#   which only saves messages if many partitions are active.
 # zones, halved: a fetch timeout of 600 ms or 1 s instead of 2 s. Not recommended, because it also
-#   limits fsyncs. A running cluster goes to and from zones through halved, one upgrade each.
+#   limits fsyncs. If you go to or from zones, first set halved, and wait until that upgrade has
+#   replaced all pods. The chart refuses to skip that step, but cannot check that under Argo CD or
+#   `helm rollback`.
 tuning: default
 
 # default: a pod stays ready without its peers, so that a lone survivor serves stale reads.
 # connected: a pod that is cut off from its peers leaves the client Services after about 15 s. After
-#   the loss of a majority no pod is ready, and unready pods block drains. Needs version 0.6.0.
+#   the loss of a majority no pod is ready, and unready pods block drains. By default both Services
+#   are also empty after a power cut from which one machine does not return. Needs version 0.6.0.
 readiness: default
 
 # The client Services: the headless NAME, and NAME-any with its cluster IP.
@@ -44,7 +48,7 @@ mark:
   apiServer: https://kubernetes.default.svc:443
 
 # NAME, the prefix of all object names. Default: the release name, plus "-quorum" unless it contains
-# that word. Never change it, because the claims are named after it.
+# that word. Never change it, because the claims are named after it. It may have 40 characters.
 fullnameOverride: ""
 # Default: NAME. Never change it, because a node rejects another cluster's volume.
 clusterId: ""
@@ -73,6 +77,9 @@ storage:
 #     config: {cleanup.policy: delete, retention.ms: 7d}
 #   - name: cfg
 #     config: {cleanup.policy: compact, key.partitioner: murmur2, segment.bytes: 4MiB, history.ms: 1d}
+# For TTLs and locks, use another topic like cfg, with `key.leases: true` and without history.ms.
+# The Job refuses a changed `partitions` or `replicas`: raise those with `quorumctl topic alter`,
+# and then update the file.
 topics: []
 
 backup:
@@ -109,7 +116,8 @@ networkPolicy:
 # The first two need the Prometheus operator.
 monitoring:
   podMonitor: false
-  # A PrometheusRule with this cluster's alerts. It needs the PodMonitor.
+  # A PrometheusRule with this cluster's alerts. It needs the PodMonitor. The alert
+  # QuorumBackupOverdue needs kube-state-metrics.
   rules: false
   # A ConfigMap with the label grafana_dashboard, for Grafana's sidecar.
   dashboard: false
@@ -120,7 +128,8 @@ monitoring:
 tls:
   # A Secret with tls.crt, tls.key and ca.crt, as written by `quorumctl certs node --shared`.
   secretName: ""
-  # Has cert-manager create a CA and the Secret NAME-tls in this namespace.
+  # Has cert-manager create a CA and the Secret NAME-tls in this namespace. The CA lasts ten years,
+  # and the Certificate 90 days.
   certManager: false
   # The first administrators, such as cn:admin. Applied only at bootstrap.
   # `kubectl exec NAME-1 -- quorumctl access grant` works without one.
@@ -142,12 +151,15 @@ tls:
   # audit logs and serves the calls that enforce would deny. accept and dial need it.
   access: enforce
 
-# The preStop hook waits up to this time minus 30 s while a partition needs the pod.
+# The preStop hook waits up to this time minus 30 s while a partition needs the pod. It then gives
+# up, with a FailedPreStopHook event.
 terminationGracePeriodSeconds: 600
 # The time limit for draining departing nodes. Give Helm a longer --timeout.
 drainTimeout: 30m
 
-# For a node's containers. Default: set by the profile.
+# For a node's containers. Default: set by the profile. The profiles set no CPU limit, so a node
+# starts one node shard per two machine cores. On large machines, set a limit here, or --shards in
+# extraFlags.
 resources: {}
 # Each node's memory for keys and leases, such as 256Mi. Default: an eighth of its memory limit.
 # Raise that limit by as much as you add here.
