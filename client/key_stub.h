@@ -13,8 +13,8 @@
 //   * the addresses of one DNS name;
 //   * IPv4 bootstrap addresses that answered when the stub was made. With TLS, different hosts need
 //     `tls_server_name`.
-// If connecting takes longer than ClientOptions::connect_timeout, the stub shares the client's
-// connection and retries nothing.
+// If connecting takes longer than ClientOptions::connect_timeout, or than half of the call's
+// remaining time, the stub shares the client's connection and retries nothing.
 //
 // Thread: any, but not in a callback of the client.
 

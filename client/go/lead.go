@@ -49,8 +49,8 @@ type LeadOptions struct {
 	// partition is granted again, and its next call waits 0.1 s, and twice as long after each further
 	// failure, up to 10 s. The backoff resets after a minute without failures. A table restarts only
 	// if it is full, a record is unreadable, or the log begins with an uploaded snapshot. Its other
-	// errors, such as [ErrAccessDenied], still end Lead, except [ErrRecordsLost], which is no
-	// failure.
+	// errors still end Lead, as do errors of the whole topic, such as [ErrAccessDenied].
+	// [ErrRecordsLost] is no failure: the shard ends, and its table is reloaded.
 	RestartOnError bool
 	// LeaveOnHang leaves the group if a function still runs one lead.timeout.ms after its shard has
 	// ended, so that other copies get all shards. The member joins again when the function returns.

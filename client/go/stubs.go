@@ -128,7 +128,7 @@ func mayArriveTwice(request any) bool {
 // or created again. It fails with RECORDS_LOST if a recovery from a lost majority gives up visited
 // records.
 //
-// Follow leaves a silent node after 3 s, and doubles that limit when it runs out.
+// Follow leaves a silent node after 3 s, and doubles that limit when it runs out, up to 2 minutes.
 //
 // To read all records that exist now, append a record first, and stop when visit gets it. Do not
 // wait for the last offset of the log: it may belong to a record of the protocol, and Follow does

@@ -39,7 +39,8 @@ your credentials. The URL contains a secret that changes at each start. Do not s
 local user who has it can read what you can.
 
 Suggested commands carry the console's connection flags, but not its environment variables. The page
-polls every second without rechecking, so elections briefly appear as problems.
+polls every second, or less often if the cluster answers slowly. Unlike doctor, it does not recheck,
+so elections briefly appear as problems.
 
 With ACLs, the console needs the observe role, and the read role to show a topic's records.
 

@@ -356,13 +356,13 @@ These keys are kept as they are, and listed with the reason:
   value-size   a Put refuses its old value, which --dry-run does not foresee
 
 The warnings, and what to do:
-  kept keys were written in the period
+  kept keys that were written in the period may still be damaged
       The mistake touched them, and somebody wrote them again. They come first, and have
       "inPeriod":true in JSON. Check them, and take old values from get --at.
   --until is exclusive
       Kept writes have exactly that time, as when you copy it from the last bad write. Repeat the
       command with the printed times.
-  kept keys were only given values of the period again
+  kept keys have only been given values of the period again
       An earlier undo began too late, and restored bad values. Repeat the command with the right
       --since and --also-repeated, which still keeps other later work.
   --since lies before the creation

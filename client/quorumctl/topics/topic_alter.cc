@@ -180,9 +180,9 @@ Growth is also refused if the topic predates a recovery of the metadata log, bec
 may hold partitions that the recovered log does not know. Use quorumctl rewrite to repartition a
 topic that is refused, or to switch to cleanup.policy=compact.
 
---replicas needs that many live nodes, and prefers other racks, then the least loaded nodes. New
-replicas catch up in the background, which quorumctl status shows. To choose their nodes, or to
-lower the replication factor, use quorumctl quorum alter.
+--replicas needs that many live nodes. It prefers healthy nodes, then other racks, then the least
+loaded nodes. New replicas catch up in the background, which quorumctl status shows. To choose their
+nodes, or to lower the replication factor, use quorumctl quorum alter.
 
 New replicas are refused without --force if they cannot fit. That check counts garbage as free, and
 ignores nodes that are down. Each command that copies replicas has it, and skips it with

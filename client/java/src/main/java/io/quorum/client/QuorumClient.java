@@ -247,7 +247,10 @@ public interface QuorumClient extends AutoCloseable {
       return this;
     }
 
-    /** Sends the bearer token in this file, which is read every minute and after a rejection. */
+    /**
+     * Sends the bearer token in this file, which is read every minute and after a rejection. If it
+     * is missing or corrupt then, the last valid token stays in use.
+     */
     public Builder tokenFile(Path file) {
       tokenFile = Checks.path("tokenFile", file);
       return this;
