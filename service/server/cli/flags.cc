@@ -471,9 +471,9 @@ usage: quorumd dev [--data-dir=DIR] [FLAGS]
        quorumd recover unfence --data-dir=DIR [--accept-loss=N]
        quorumd idle
 
-dev runs one node for trials and tests, and needs no format. idle only waits for SIGTERM, and keeps
-a container alive for recover. The PLAN - is standard input. dev rejects --cluster-id, --node-id and
---bootstrap, and its certificates must use the cluster id quorumd-dev.
+dev runs one node for trials and tests, and needs no format. It rejects --cluster-id, --node-id and
+--bootstrap, and its certificates must use the cluster id quorumd-dev. idle only waits for SIGTERM,
+and keeps a container alive for recover. The PLAN - is standard input.
 
   quorumd format --data-dir=d1 --cluster-id=demo --node-id=1 \
     --directory-id=3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a01 \
@@ -528,8 +528,9 @@ std::vector<Flag> TlsFlags(Flags* flags) {
       TextFlag("jwt_keys_file", &security.jwt_keys_file,
                "[stable] With --tls-dir: a JWKS file with the keys that sign the JWTs of clients. "
                "The node reads it again each second. Needs --jwt-issuer and --jwt-audience. The "
-               "file may have 1 MiB, 32 levels and no duplicate members. Keys that are not for "
-               "RS256 or ES256 signatures are skipped. If keys share a kid, the node tries each."),
+               "file may have 1 MiB, 32 levels of nesting and no duplicate members. Keys that are "
+               "not for RS256 or ES256 signatures are skipped. If keys share a kid, the node tries "
+               "each."),
       ParsedFlag(
           "jwt_kube_api", &flags->jwt_kube_api, ParseHttpsUrl,
           "[stable] In place of --jwt-keys-file: the apiserver of Kubernetes, as "
