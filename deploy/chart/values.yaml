@@ -9,7 +9,7 @@ profile: production
 # The settings for the network between the nodes. extraFlags override them.
 # default: for any network. To tune failover, put --silence-timeout-ms in extraFlags.
 # regions: the default timeouts, and one rack per region. It also sets --watermark-delay-ms=250,
-#   which only saves messages if many partitions are active.
+#   whose only purpose is to save messages when many partitions are active.
 # zones, halved: a fetch timeout of 600 ms or 1 s instead of 2 s. Not recommended, because it also
 #   limits fsyncs. If you go to or from zones, first set halved, and wait until that upgrade has
 #   replaced all pods. The chart refuses to skip that step, but cannot check that under Argo CD or
