@@ -1783,7 +1783,7 @@ func (x *TopicKeyUsage) GetNearestLimit() *TopicKeyUsage_Limit {
 	return nil
 }
 
-// Describes quorums.
+// Describes quorums. The call waits for leaders for only two thirds of its deadline.
 type DescribeQuorumRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partitions, by topic. At least one topic. The metadata log is partition 0 of `__metadata`.
@@ -3833,15 +3833,20 @@ func (x *StaticToken) GetExpireTime() *timestamppb.Timestamp {
 	return nil
 }
 
-// Limits a principal on each node. Of several quotas that match, the longest pattern counts. An
-// absent limit is no limit, and 0 is not valid.
+// Limits a principal on each node. Of several quotas that match, the longest pattern counts, and
+// `anyone` last. An absent limit is no limit, and 0 is not valid.
+//
+// A byte quota allows a burst of one second. Above it, Tails, Watches and the later pieces of an
+// upload wait, and other calls get THROTTLED. Loading a key table and Lead messages count nothing.
 type PrincipalQuota struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in AccessGrant. Each principal that matches has the whole quota for itself.
 	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
-	// The bytes of requests. A call costs at least 1 KiB.
+	// The bytes of requests. A call costs at least 1 KiB. A request counts with its uncompressed
+	// size.
 	WriteBytesPerSecond *uint64 `protobuf:"varint,2,opt,name=write_bytes_per_second,json=writeBytesPerSecond,proto3,oneof" json:"write_bytes_per_second,omitempty"`
-	// The bytes of answers.
+	// The bytes of answers. A read of keys counts its results, and the log that a Get or History
+	// scans or a Watch replays.
 	ReadBytesPerSecond *uint64 `protobuf:"varint,3,opt,name=read_bytes_per_second,json=readBytesPerSecond,proto3,oneof" json:"read_bytes_per_second,omitempty"`
 	// The open calls and streams.
 	CallsMax      *uint32 `protobuf:"varint,4,opt,name=calls_max,json=callsMax,proto3,oneof" json:"calls_max,omitempty"`

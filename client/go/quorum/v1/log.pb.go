@@ -40,7 +40,8 @@ const (
 	// Pieces: the bytes that an application has uploaded.
 	SnapshotKind_SNAPSHOT_KIND_UPLOADED SnapshotKind = 2
 	// The content of a backup: first the pieces of an uploaded snapshot, if it had one, and then
-	// records at their own offsets. Keys may repeat, and tombstones may occur.
+	// records at their own offsets. Keys may repeat, and tombstones may occur. A restore merges
+	// batches, so prefer a record's own `timestamp_ms` to its batch's.
 	SnapshotKind_SNAPSHOT_KIND_RESTORED SnapshotKind = 3
 )
 
@@ -494,6 +495,10 @@ type AppendRequest struct {
 	// OFFSET_MISMATCH may be spurious, because the leader remembers only recent keys, and only from
 	// the first such condition of its epoch on. An older node ignores this field, and applies the
 	// condition to the whole partition. So read again, and retry.
+	//
+	// Each node shard remembers the keys of its last 65,536 records, in partitions that had such a
+	// condition within ten minutes. So on a busy partition, the first attempt after an election or a
+	// long pause usually fails.
 	SameKeys      bool `protobuf:"varint,13,opt,name=same_keys,json=sameKeys,proto3" json:"same_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -845,6 +850,10 @@ func (x *AppendBatchResponse) GetTopics() []*AppendBatchResponse_Topic {
 }
 
 // Reads one partition.
+//
+// While a replica joins or installs a snapshot, its node relays readers to another replica. With
+// `no_forward`, Read fails with REPLICA_BEHIND and Tail is stalled. While a partition awaits its
+// restore, Read fails with RESTORING, and Tail waits with that reason in `progress.stalled`.
 type TailRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The topic's name.
@@ -899,6 +908,10 @@ type TailRequest struct {
 	// If a recovery from a lost majority has given up records that the reader has seen, the result is
 	// RECORDS_LOST, or a `reset` if the log no longer has that part. Range [0, 2^62). Absent or 0:
 	// not checked, so the reader may keep lost records and miss the new ones at their offsets.
+	//
+	// A `next_offset` may follow a control record that was the only loss. So after RECORDS_LOST, the
+	// libraries try the last record's offset plus 1, with its `leader_epoch`. If that position is
+	// refused too, the reader must discard its state.
 	LastEpoch *int64 `protobuf:"varint,19,opt,name=last_epoch,json=lastEpoch,proto3,oneof" json:"last_epoch,omitempty"`
 	// True: the stream stays with a replica that cannot vouch for being current, and only says so in
 	// `stalled`. It may then lack committed records for any time.
@@ -1375,6 +1388,10 @@ func (*TailResponse_SnapshotPiece_) isTailResponse_Message() {}
 func (*TailResponse_SnapshotEnd_) isTailResponse_Message() {}
 
 // Changes the tails of a stream. The node first removes, and then adds.
+//
+// Backlogged tails take turns of up to 1 MiB. ACLs apply per tail, but quotas count the stream as
+// one call. A node relays the partitions that it does not host, so their records cross the network
+// twice.
 type TailManyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The tails to open.
@@ -1383,7 +1400,8 @@ type TailManyRequest struct {
 	// so ignore an entry whose id you have removed. An id that is not open is ignored.
 	Remove []uint64 `protobuf:"varint,2,rep,packed,name=remove,proto3" json:"remove,omitempty"`
 	// How often to send `progress` while there is nothing else to send. At least 100 ms. Absent: as
-	// before, and 5 s on a new stream.
+	// before, and 5 s on a new stream. If the stream ends, or is silent for three intervals, add all
+	// tails to a new one.
 	ProgressInterval *durationpb.Duration `protobuf:"bytes,3,opt,name=progress_interval,json=progressInterval,proto3" json:"progress_interval,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -1496,7 +1514,8 @@ func (x *TailManyResponse) GetProgress() *TailManyResponse_Progress {
 	return nil
 }
 
-// Reads a bounded range of one partition.
+// Reads a bounded range of one partition. TailRequest says what happens while a replica joins,
+// installs a snapshot or awaits its restore.
 type ReadRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The topic's name.
@@ -1517,6 +1536,7 @@ type ReadRequest struct {
 	MaxRecords *int64 `protobuf:"varint,7,opt,name=max_records,json=maxRecords,proto3,oneof" json:"max_records,omitempty"`
 	// About the most bytes of records in the answer; at least 1. The first batch is returned even if
 	// it is larger, as far as it fits into 4 MiB. Absent, or above the server's limit: that limit.
+	// The server caps a page at about 1 MiB.
 	MaxBytes *int64 `protobuf:"varint,8,opt,name=max_bytes,json=maxBytes,proto3,oneof" json:"max_bytes,omitempty"`
 	// True: `high_watermark` covers every record whose append was acknowledged before this call.
 	Linearizable bool `protobuf:"varint,9,opt,name=linearizable,proto3" json:"linearizable,omitempty"`
@@ -1756,9 +1776,13 @@ type ReadResponse struct {
 	HighWatermark *int64 `protobuf:"varint,4,opt,name=high_watermark,json=highWatermark,proto3,oneof" json:"high_watermark,omitempty"`
 	// The id of the topic. Offsets and producers are valid only together with it.
 	TopicId *uint64 `protobuf:"varint,5,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
-	// How long ago a leader has last confirmed the high watermark of the answering replica; zero on
-	// a leader. Absent if none has. That leader may have been replaced already; docs/api.md gives the
-	// whole bound.
+	// The time since the answering replica sent the request with which a leader last confirmed its
+	// high watermark; zero on a leader. Absent if no leader has.
+	//
+	// This alone does not bound staleness, because a deposed leader may have confirmed it. Such a
+	// leader resigns within 1.5 fetch timeouts plus one request timeout. Staleness is therefore at
+	// most `as_of` plus that time, or `as_of` + 5 s by default, if clocks run at similar rates. A
+	// response without `as_of` has no bound.
 	AsOf *durationpb.Duration `protobuf:"bytes,6,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
 	// Set if a snapshot begins with this answer. The reader must discard its state.
 	SnapshotBegin *TailResponse_Reset `protobuf:"bytes,7,opt,name=snapshot_begin,json=snapshotBegin,proto3" json:"snapshot_begin,omitempty"`
@@ -2073,7 +2097,9 @@ type isGetRequest_Place interface {
 }
 
 type GetRequest_Partition struct {
-	// Index of the partition.
+	// Index of the partition. Give it instead of `partition_count` if the writers choose partitions
+	// themselves, hash only a part of the key, or wrote the key before the topic grew. Otherwise
+	// the key looks absent.
 	Partition uint32 `protobuf:"varint,4,opt,name=partition,proto3,oneof"`
 }
 
@@ -2191,7 +2217,8 @@ func (x *GetResponse) GetVersion() string {
 	return ""
 }
 
-// Asks for the first offset and the high watermark of partitions.
+// Asks for the first offset and the high watermark of partitions. The call waits for leaders for
+// only two thirds of its deadline.
 type ListOffsetsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The partitions, by topic. At least one topic.
@@ -2544,7 +2571,8 @@ func (x *InitProducerResponse) GetTopicId() uint64 {
 	return 0
 }
 
-// One message of an upload.
+// One message of an upload. A new leader may need the whole upload again. Other producers may
+// replace an upload once it has stalled for 10 s.
 type UploadSnapshotRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required in the first message, and forbidden in the others.
@@ -3233,7 +3261,8 @@ func (x *TailResponse_TextRecords) GetHighWatermark() int64 {
 }
 
 // Sent when the stream opens, when `caught_up` becomes true, when the leader's epoch changes,
-// when a stall begins or ends, and after each `progress_interval` without another message.
+// when a stall begins or ends, and after each `progress_interval` without another message. It
+// also comes at once if only control records, such as a fence, have moved the position.
 type TailResponse_Progress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Everything below is committed. Absent while the node does not know.
@@ -3249,13 +3278,16 @@ type TailResponse_Progress struct {
 	// or RESTORING. Absent when the node knows of no problem. If the node cannot vouch for being
 	// current, the metadata `stalled` names the cause: "no_leader", "disk_full", "disk_stuck" or
 	// "behind". New causes may be added.
+	//
+	// A replica is stalled if it is a follower with a full disk, or if for 4 s it has heard no
+	// leader, completed no fsync, or lacked committed records. With longer timeouts, the limit is
+	// the fetch timeout plus two election timeouts.
 	Stalled *errdetails.ErrorInfo `protobuf:"bytes,5,opt,name=stalled,proto3" json:"stalled,omitempty"`
 	// The id of the topic. Offsets and producers are valid only together with it. An older
 	// server, which ignores `topic_id`, `linearizable` and `min_offset`, leaves it out.
 	TopicId *uint64 `protobuf:"varint,6,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
-	// How long ago a leader has last confirmed the high watermark of the answering replica; zero on
-	// a leader. Absent if none has. That leader may have been replaced already; docs/api.md gives
-	// the whole bound.
+	// How long ago a leader has last confirmed the high watermark of the answering replica, as in
+	// ReadResponse. This alone does not bound staleness.
 	AsOf          *durationpb.Duration `protobuf:"bytes,7,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3342,6 +3374,9 @@ func (x *TailResponse_Progress) GetAsOf() *durationpb.Duration {
 
 // The log no longer has the records at the reader's position. If the stream continues with a
 // snapshot, the reader must discard all state that it has built from earlier records.
+//
+// After an upload, a replica normally keeps the replaced records for at least 10 s. Meanwhile a
+// lagging reader that sends `last_epoch` gets those records instead of a `reset`.
 type TailResponse_Reset struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The point at which the stream continues.
@@ -3922,9 +3957,8 @@ type ListOffsetsResponse_Partition struct {
 	LeaderId *int32 `protobuf:"varint,6,opt,name=leader_id,json=leaderId,proto3,oneof" json:"leader_id,omitempty"`
 	// True when the answer comes from a replica that does not lead the partition.
 	Stale bool `protobuf:"varint,7,opt,name=stale,proto3" json:"stale,omitempty"`
-	// How long ago a leader has last confirmed the high watermark of the answering replica; zero on
-	// a leader. Absent if none has. That leader may have been replaced already; docs/api.md gives
-	// the whole bound.
+	// How long ago a leader has last confirmed the high watermark of the answering replica, as in
+	// ReadResponse. This alone does not bound staleness.
 	AsOf *durationpb.Duration `protobuf:"bytes,8,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
 	// With `timestamp_ms`: the offset of the first batch that was appended at or after that time.
 	// `latest_offset` if there is no such batch. 0 if a snapshot may stand for records of that

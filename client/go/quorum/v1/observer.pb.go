@@ -543,7 +543,8 @@ type MetadataRequest struct {
 	// The topics to describe. Empty: the answer has only the nodes and the controller, unless
 	// `all_topics` is true.
 	Topics []*MetadataRequest_Topic `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
-	// True: describe every topic of the metadata log.
+	// True: describe every topic of the metadata log. At about 40,000 partitions of three replicas,
+	// the answer exceeds gRPC's default receive limit of 4 MiB.
 	AllTopics     bool `protobuf:"varint,3,opt,name=all_topics,json=allTopics,proto3" json:"all_topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
