@@ -15,10 +15,12 @@ Examples:
   quorumctl cluster upgrade
   quorumctl cluster upgrade --without=4,5
 
-Run it after all nodes run the new version. There is no rollback: older versions no longer start.
+Run it after all nodes run the new version. The level cannot be lowered, and a version whose highest
+level is below it no longer starts. If the cluster has the highest level already, nothing changes.
 
 From format level 6 on, a leader that is silent for 750 ms is replaced, instead of after 2 s. If
-your machines stall for that long, first start the nodes with --silence-timeout-ms=0.)";
+your machines stall for that long, first start the nodes with a --silence-timeout-ms above their
+longest pause, or with 0, which turns it off.)";
 
 struct ClusterUpgrade : Command {
   std::vector<NodeId> without;

@@ -43,9 +43,13 @@ The command gets one batch of one partition on standard input, in the formats of
 order within a partition. Instances with the same group share the partitions, and the commands of
 different partitions run at the same time.
 
-Any other exit code pauses the partition, and its records are tried again. The batches then begin
-with one record, and double with each success. So a bad record ends up failing alone, and the
-warning has the command that skips it.
+Any other exit code pauses the partition, and its records are tried again after a back-off that
+grows from 0.1 s to 10 s. The batches then begin with one record, and double with each success. So a
+bad record ends up failing alone, and the warning has the command that skips it.
+
+--from and --since apply only to a partition without a stored position. --since starts it at a time
+or an age, such as 2026-01-31T12:00Z or 2h. It uses the log append time, not a timestamp set by the
+producer.
 
 The command gets the variables of quorumctl lead, where QUORUM_LEAD_TOPIC is the group. If its
 partition moves or quorumctl is asked to stop, it gets no signal, so that it can finish. It gets
@@ -54,7 +58,8 @@ choose a --batch that ends within that time. A longer batch needs three limits a
 --kill-after, the group's lead.timeout.ms (10s by default), and for a stop also --timeout.
 
 With --until-end, or if the command cannot start, the first failure ends consume. The exit code is
-then the command's, or 1 if a position is unreadable or its records are gone.)";
+then the command's, 127 if the command is not found, 126 if it cannot start for another reason, or 1
+if a position is unreadable or its records are gone.)";
 
 struct ConsumeCommand : RecordReadCommand {
   GroupTopics topics;

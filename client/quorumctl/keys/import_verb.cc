@@ -37,10 +37,10 @@ A key goes to the named partition, or else to that of its hash. If the topic has
 but no key.partitioner, it goes to the partition that its line names. The command warns if get would
 look elsewhere.
 
-The command stops at the first line that fails, and names it. All earlier lines are done. Up to 64
-keys of a partition share a Txn, or 128 with --overwrite. So after a failure, later lines of other
-partitions may be stored already. --overwrite keeps the input's order instead, which is slower
-unless the lines are grouped by partition.
+The command stops at the first line that fails, and names it. All earlier lines are done. Later
+lines of other partitions may be stored too, because the partitions are written in parallel.
+--overwrite keeps the input's order instead, which is slower unless the lines are grouped by
+partition. Up to 64 keys of a partition share a Txn, or 128 with --overwrite.
 
 The exit codes are those of put, but a key that exists is no error.)";
 

@@ -342,10 +342,13 @@ ExitCode UndoCommand::Run(Session& session) {
 const Verb<UndoCommand> kUndo("undo", R"(Give keys the values that they had before a mistake.
 
 Examples:
-  quorumctl undo cfg --prefix=web/ --since=10m --until=now --dry-run
+  quorumctl undo cfg --prefix=web/ --since=15m --until=10m --dry-run
   quorumctl undo cfg web/color --since=2026-01-31T12:00-05:00 --until=2026-01-31T12:05-05:00
 
-Each key that was written from --since on gets its earlier value, or is deleted if it had none.
+Each key that was last written from --since on and before --until gets the value that it had before
+--since, or is deleted if it had none. Good writes in that period are reverted too, so --until=now
+reverts all writes to the selected keys since the mistake.
+
 quorumctl history shows the times; a time without a zone is UTC. The topic's history must reach back
 to --since; otherwise nothing is written, and the exit code is 1.
 
