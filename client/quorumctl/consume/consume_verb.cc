@@ -78,7 +78,7 @@ struct ConsumeCommand : RecordReadCommand {
         .Default("1000");
     options.Choice("--from", &first, {"earliest", "latest"},
                    "Where a partition without a position starts; default earliest");
-    DeclareInstant(options, "--since", &since_ms, "The same as a time or an age")
+    DeclareInstant(options, "--since", &since_ms, "Start such a partition at this time or age")
         .Excludes("--from");
     options.Flag("--until-end", &consume.until_end,
                  "Stop when this member's partitions have reached their current ends");
