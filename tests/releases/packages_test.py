@@ -263,9 +263,13 @@ class Examples:
         page = self.folder / "docs/clients/python.md"
         # Version 0.2.0 had one page for all languages.
         section = (page if page.exists() else self.folder / "docs/clients.md").read_text()
-        # The counter is there since version 0.4.0. From 0.6.0 on, it is a lock and a watch of KV.
-        plain, with_asyncio, *counters, test, controller, election = re.findall(
+        *programs, test, controller, election = re.findall(
             r"(?s)```python\n(.*?)```", section.replace("127.0.0.1:7101", self.nodes))
+        # The order of the other programs differs between releases.
+        (plain,) = (text for text in programs if "order-7" in text)
+        (with_asyncio,) = (text for text in programs if "asyncio" in text)
+        # The counter is there since version 0.4.0. From 0.6.0 on, it is a lock and a watch of KV.
+        counters = [text for text in programs if text not in (plain, with_asyncio)]
         # Other cases may use the same topics, whose names differ between releases.
         for text in (with_asyncio, *counters):
             for topic in re.findall(r'create_topic\("(\w+)"', text):
