@@ -277,7 +277,7 @@ func TestFollowersNeedCreditAndAPause(t *testing.T) {
 		s.writer.Send(s.Context(), value("b"))
 		time.Sleep(roundTrip/5 - 1)
 		s.batches.expect(s.T, "1/0/1 a")
-		time.Sleep(2)
+		time.Sleep(2 * time.Nanosecond)
 		s.batches.expect(s.T, "1/0/2 b")
 		time.Sleep(creditTime)
 		s.send("c")
