@@ -238,8 +238,14 @@ class OnlyNodeTest(EveryKind, LostFilesCase):
             self.put("large", secrets.token_hex(50_000))
             wals.update(self.find(1, WAL))
         self.assertEqual(self.cluster.lost_file_reports(1), [])
-        self.lose_wal([1])
-        self.assertNotEqual(self.cluster.lost_file_reports(1), [])
+
+        # A flush that is still due may retire a deleted WAL, which is then no loss to report.
+        def delete_wals_until_reported():
+            for wal in (self.root / "data1").glob(WAL):
+                wal.unlink(missing_ok=True)
+            return self.cluster.lost_file_reports(1)
+
+        wait_until("the loss of a WAL is reported", delete_wals_until_reported, pause=0.5)
 
 
 class LeaderOfThreeTest(EveryKind, LostFilesCase):
