@@ -6,6 +6,6 @@
 
 namespace quorum::server {
 
-inline constexpr char kSoftwareVersion[] = "0.8.0";
+inline constexpr char kSoftwareVersion[] = "0.9.0";
 
 }  // namespace quorum::server
