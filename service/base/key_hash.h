@@ -12,6 +12,19 @@
 
 namespace quorum {
 
+// The values of the topic setting key.partitioner.
+enum class KeyPartitioner : uint8_t { kNone, kMurmur2, kPrefix };
+
+// The key up to, but without, the first '/' after its first byte, or else the whole key.
+inline absl::string_view FirstComponent(absl::string_view key) {
+  return key.substr(0, key.find('/', 1));
+}
+
+// The bytes whose hash places the key. Without a partitioner, writers hash the whole key.
+inline absl::string_view HashedPart(KeyPartitioner partitioner, absl::string_view key) {
+  return partitioner == KeyPartitioner::kPrefix ? FirstComponent(key) : key;
+}
+
 // MurmurHash2 of 32 bits with Kafka's seed.
 inline uint32_t KeyHash(absl::string_view key) {
   constexpr uint32_t kSeed = 0x9747B28C;
