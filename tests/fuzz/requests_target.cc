@@ -33,7 +33,7 @@
 #include "quorum/v1/voter.pb.h"
 #include "service/base/check.h"
 #include "service/base/wire.h"
-#include "service/frontend/keys/key_tokens.h"
+#include "service/frontend/keys/table/key_tokens.h"
 #include "service/frontend/write/append_request.h"
 #include "service/frontend/write/wire_records.h"
 #include "service/rpc/dispatch/methods.h"

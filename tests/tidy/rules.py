@@ -56,7 +56,10 @@ FOLDERS = {
     "service/rpc/": ["", "dispatch"],
     "service/shard/": ["api", "state", "peers", "calls", "snapshots", ""],
     "service/controller/": ["api", "catalog", "follower", "local", "leader", ""],
-    "service/frontend/": ["routing", "write", "read", "keys", "lead", "admin", ""],
+    "service/frontend/": [
+        "routing", "write", "read", "keys/table", "keys/watch", "keys/write", "keys", "lead",
+        "admin", "",
+    ],
     "service/server/": ["process", "health", "founding", "node", "cli", ""],
 }
 

@@ -5,7 +5,7 @@
 
 #include "quorum/v1/commit.pb.h"
 #include "service/base/log/control_record.h"
-#include "service/frontend/keys/txn_flow.h"
+#include "service/frontend/keys/write/txn_flow.h"
 
 namespace quorum::transport {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "quorum/v1/key.pb.h"
 #include "quorum/v1/log.pb.h"
-#include "service/frontend/keys/key_tables.h"
+#include "service/frontend/keys/table/key_tables.h"
 #include "service/frontend/routing/client_service.h"
 
 namespace quorum::transport {

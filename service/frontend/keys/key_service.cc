@@ -3,12 +3,12 @@
 #include <type_traits>
 
 #include "quorum/v1/key.pb.h"
-#include "service/frontend/keys/expiry.h"
 #include "service/frontend/keys/get.h"
-#include "service/frontend/keys/key_tables.h"
 #include "service/frontend/keys/list.h"
-#include "service/frontend/keys/txn_flow.h"
-#include "service/frontend/keys/watch.h"
+#include "service/frontend/keys/table/key_tables.h"
+#include "service/frontend/keys/watch/watch.h"
+#include "service/frontend/keys/write/expiry.h"
+#include "service/frontend/keys/write/txn_flow.h"
 
 namespace quorum::transport {
 

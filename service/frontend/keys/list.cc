@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/frontend/keys/key_page.h"
-#include "service/frontend/keys/key_tokens.h"
-#include "service/frontend/keys/key_topic.h"
+#include "service/frontend/keys/table/key_page.h"
+#include "service/frontend/keys/table/key_tokens.h"
+#include "service/frontend/keys/table/key_topic.h"
 
 namespace quorum::transport {
 namespace {

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "quorum/v1/key.pb.h"
-#include "service/frontend/keys/key_tables.h"
+#include "service/frontend/keys/table/key_tables.h"
 #include "service/frontend/routing/client_service.h"
 
 namespace quorum::transport {

@@ -8,11 +8,11 @@
 #include <variant>
 
 #include "quorum/v1/turn.pb.h"
-#include "service/frontend/keys/key_records.h"
-#include "service/frontend/keys/key_topic.h"
-#include "service/frontend/keys/turns.h"
-#include "service/frontend/keys/txn.h"
-#include "service/frontend/keys/txn_flow.h"
+#include "service/frontend/keys/table/key_records.h"
+#include "service/frontend/keys/table/key_topic.h"
+#include "service/frontend/keys/write/turns.h"
+#include "service/frontend/keys/write/txn.h"
+#include "service/frontend/keys/write/txn_flow.h"
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/routed_call.h"
 #include "service/rpc/call_deadline.h"

@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
-#include "service/frontend/keys/key_tokens.h"
+#include "service/frontend/keys/table/key_tokens.h"
 #include "service/rpc/messages.h"
 
 namespace quorum::sim {

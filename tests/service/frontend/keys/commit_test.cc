@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/frontend/keys/stamp_slots.h"
+#include "service/frontend/keys/write/stamp_slots.h"
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/keys/key_cluster.h"
 #include "tests/sim/oracles/oracle_clients.h"

@@ -15,7 +15,7 @@
 #include "quorum/v1/log.pb.h"
 #include "service/base/plant.h"
 #include "service/base/topics/topic_config.h"
-#include "service/frontend/keys/table_size.h"
+#include "service/frontend/keys/table/table_size.h"
 #include "service/rpc/call_deadline.h"
 #include "tests/service/frontend/keys/key_cluster.h"
 

@@ -1,4 +1,4 @@
-#include "service/frontend/keys/leases.h"
+#include "service/frontend/keys/table/leases.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

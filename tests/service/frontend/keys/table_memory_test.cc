@@ -1,4 +1,4 @@
-#include "service/frontend/keys/table_memory.h"
+#include "service/frontend/keys/table/table_memory.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

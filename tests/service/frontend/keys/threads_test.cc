@@ -15,8 +15,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
-#include "service/frontend/keys/txn_flow.h"
-#include "service/frontend/keys/watch_sources.h"
+#include "service/frontend/keys/watch/watch_sources.h"
+#include "service/frontend/keys/write/txn_flow.h"
 #include "service/frontend/read/tail_codec.h"
 #include "service/transport/runtime/poller_scheduler.h"
 #include "tests/service/transport/common/fakes.h"

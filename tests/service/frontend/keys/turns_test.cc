@@ -1,6 +1,6 @@
 // The queues of locks, on simulated time.
 
-#include "service/frontend/keys/turns.h"
+#include "service/frontend/keys/write/turns.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,0 +1,170 @@
+#include "service/frontend/keys/table/key_topic.h"
+
+#include <cstddef>
+#include <numeric>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "service/base/format_level.h"
+#include "service/base/key_hash.h"
+#include "service/frontend/read/list_offsets.h"
+#include "service/frontend/routing/await_catalog.h"
+#include "service/frontend/routing/leader_watermark.h"
+#include "service/frontend/routing/partition_read.h"
+#include "service/frontend/routing/routed_call.h"
+
+namespace quorum::transport {
+namespace {
+
+// Each one costs a watch a tail, and a place in each token.
+constexpr size_t kPrefixPartitionsMax = 256;
+
+bool HasLevel(const ClientParts& parts, const AskedTopic& asked) {
+  return LevelAllows(parts.catalog.FormatLevel(), asked.feature);
+}
+
+std::optional<CallError> CheckKeyTopic(const KeyTopic& topic, const AskedTopic& asked) {
+  const ClientParts& parts = topic.parts;
+  const char* service = asked.feature == Feature::kKeys ? "KeyService" : "HistoryService";
+  // The node that forwards a call has checked the level, with metadata that may be newer.
+  if (!HasLevel(parts, asked) && !topic.options.forwarded && parts.catalog.CaughtUp()) {
+    return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
+                     absl::StrCat(service, " needs format level ", LevelOf(asked.feature),
+                                  ", and the cluster has level ", parts.catalog.FormatLevel(),
+                                  "; start all nodes with this version, then run 'quorumctl "
+                                  "cluster upgrade'"));
+  }
+  if (!HasLevel(parts, asked) && !topic.options.forwarded) return CatalogNotRead();
+  if (topic.view == nullptr) return UnknownTopic(parts, asked.name);
+  if (auto error = CheckTopicId(topic.options, *topic.view, asked.id)) return error;
+  if (asked.partition.value_or(0) >= topic.view->partitions.size()) {
+    return UnknownPartition(asked.name, asked.partition.value_or(0),
+                            topic.options.catalog_current || topic.view->internal);
+  }
+  if (topic.view->policy.kind == CleanupPolicy::Kind::kCompact) return std::nullopt;
+  return CallError(
+      v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
+      absl::StrCat(service, " needs a topic with cleanup.policy=compact, and ", asked.name,
+                   " has none: create one with 'quorumctl topic create "
+                   "NAME --keys', or with --leases for TTLs and locks"));
+}
+
+// Whether newer metadata could change the result of the call.
+bool MayBeOutdated(const ClientParts& parts, const AskedTopic& asked) {
+  const auto view = parts.catalog.FindTopic(asked.name);
+  return view == nullptr || !HasLevel(parts, asked) ||
+         IsAheadOfCatalog(parts, asked.name, asked.partition.value_or(0), asked.id) ||
+         (asked.needs_all && !asked.partition.has_value() && !view->policy.hashes_keys);
+}
+
+}  // namespace
+
+std::variant<FoundPartition, CallError> KeyTopic::PlaceOf(absl::string_view key) const {
+  const auto count = static_cast<uint32_t>(view->partitions.size());
+  if (!partition.has_value() && count > 1 && !view->policy.hashes_keys) {
+    return InvalidField(
+        "partition",
+        absl::StrCat("is required, because the topic has ", count,
+                     " partitions and no key.partitioner: name one, as in ", view->name,
+                     ":0, or use a topic of 'quorumctl topic create NAME --keys'"));
+  }
+  const uint32_t index = partition.value_or(PartitionOfHash(KeyHash(key), count));
+  auto found = LookUp(parts, options, view->name, index, view->id);
+  if (const auto* place = std::get_if<FoundPartition>(&found)) {
+    if (auto error = CheckKeyPlace(*place, "partition", key)) return *std::move(error);
+  }
+  return found;
+}
+
+std::variant<std::vector<uint32_t>, CallError> KeyTopic::PartitionsOf(
+    const KeyFilter& filter) const {
+  if (filter.exact) {
+    const auto found = PlaceOf(filter.text);
+    if (const auto* error = std::get_if<CallError>(&found)) return *error;
+    return std::vector<uint32_t>{std::get<FoundPartition>(found).id.index};
+  }
+  if (partition.has_value()) return std::vector<uint32_t>{*partition};
+  if (view->partitions.size() > kPrefixPartitionsMax) {
+    return InvalidField("partition", absl::StrCat("is required, because the topic has more than ",
+                                                  kPrefixPartitionsMax, " partitions"));
+  }
+  std::vector<uint32_t> all(view->partitions.size());
+  std::iota(all.begin(), all.end(), 0);
+  return all;
+}
+
+void FindKeyTopic(ClientParts& parts, const CallOptions& options, const AskedTopic& asked,
+                  std::function<void(const KeyTopic&)> found,
+                  std::function<void(const CallError&)> failed) {
+  if (asked.name.empty()) return failed(InvalidField("topic", "is required"));
+  const auto check = [&parts, asked, deadline = options.deadline, found = std::move(found),
+                      failed = std::move(failed)](const CallOptions& resolved) {
+    // Checked first, because `parts` may be destroyed soon after a call was cancelled.
+    if (resolved.cancelled()) return failed(RoutedCall::Cancelled());
+    KeyTopic topic{parts, resolved, parts.catalog.FindTopic(asked.name), asked.partition};
+    topic.options.deadline = deadline;
+    const std::optional<CallError> error = CheckKeyTopic(topic, asked);
+    if (error.has_value()) {
+      failed(*error);
+    } else {
+      found(topic);
+    }
+  };
+  const auto known = [&parts, asked] {
+    return parts.catalog.FindTopic(asked.name) != nullptr && HasLevel(parts, asked);
+  };
+  AwaitCatalog(parts, options, known, [&parts, options, asked, check] {
+    if (options.cancelled() || !MayBeOutdated(parts, asked)) return check(options);
+    // The wait is short, because topics must stay readable while the metadata log has no leader.
+    CallOptions brief = options;
+    const MonoTime now = parts.clock.Now();
+    brief.deadline = now + (brief.deadline - now) / 4;
+    AwaitCurrentCatalog(parts, brief, check);
+  });
+}
+
+void AskLeaderWatermarks(ClientParts& parts, const KeyTopic& topic,
+                         const std::vector<uint32_t>& partitions,
+                         std::function<void(const grpc::Status&, std::vector<Offset>)> done) {
+  const controller::TopicView& view = *topic.view;
+  if (partitions.size() == 1) {
+    return AskLeaderWatermark(
+        parts, topic.options, view.name, {view.id, partitions[0]},
+        [done](const grpc::Status& status, Offset watermark) { done(status, {watermark}); });
+  }
+  AskLeaderOffsets(parts, topic, partitions, std::nullopt,
+                   [done](const grpc::Status& status, const auto& answer) {
+                     std::vector<Offset> watermarks;
+                     for (const auto& entry : answer.partitions())
+                       watermarks.emplace_back(entry.latest_offset());
+                     done(status, std::move(watermarks));
+                   });
+}
+
+void AskLeaderOffsets(
+    ClientParts& parts, const KeyTopic& topic, const std::vector<uint32_t>& partitions,
+    std::optional<int64_t> timestamp_ms,
+    std::function<void(const grpc::Status&, const v1::ListOffsetsResponse::Topic&)> done) {
+  const controller::TopicView& view = *topic.view;
+  const auto call = std::make_shared<std::pair<v1::ListOffsetsRequest, v1::ListOffsetsResponse>>();
+  call->first.set_linearizable(true);
+  if (timestamp_ms.has_value()) call->first.set_timestamp_ms(*timestamp_ms);
+  v1::ListOffsetsRequest::Topic* asked = call->first.add_topics();
+  asked->set_topic(view.name);
+  asked->set_topic_id(view.id.value());
+  asked->mutable_partitions()->Add(partitions.begin(), partitions.end());
+  CallOptions own = topic.options;
+  own.caller = nullptr;
+  own.may_forward = true;
+  own.forwarded = false;
+  ReadPartitions<ListOffsetsTraits>(parts, call->first, own, &call->second, [call, done] {
+    const v1::ListOffsetsResponse::Topic& answer = call->second.topics(0);
+    if (answer.has_error()) return done(StatusOf(answer.error()), {});
+    for (const v1::ListOffsetsResponse::Partition& entry : answer.partitions()) {
+      if (entry.has_error()) return done(StatusOf(entry.error()), {});
+    }
+    done(grpc::Status::OK, answer);
+  });
+}
+
+}  // namespace quorum::transport
