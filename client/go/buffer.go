@@ -145,6 +145,7 @@ func (b *buffer) settle(p *Pending, committed Committed, err error) {
 	if p.async && err != nil {
 		b.unreported = graver(b.unreported, err)
 		if b.unheard = append(b.unheard, p); len(b.unheard) == 1 {
+			b.client.unheard.Store(b, nil)
 			time.AfterFunc(unheardDelay, b.logUnheard)
 		}
 	}
@@ -162,6 +163,7 @@ func (b *buffer) logUnheard() {
 	unheard := slices.DeleteFunc(b.unheard, func(p *Pending) bool { return p.awaited.Load() })
 	flushing := b.flushes > 0
 	b.unheard = nil
+	b.client.unheard.Delete(b)
 	b.mutex.Unlock()
 	if len(unheard) > 0 && !flushing {
 		b.client.logger().Error("quorum: a Send has failed, and nobody awaits it",

@@ -42,6 +42,8 @@ type Client struct {
 	newTopics newTopics
 	// The set of open producers that have placed a key by its hash.
 	hashingProducers sync.Map
+	// The set of buffers with failed Sends that are not logged yet.
+	unheard sync.Map
 	// By topic: see notePlacement.
 	hashedOver sync.Map
 	// The stampSlots of each topic that a KV has written.
@@ -191,13 +193,18 @@ func (c *Client) Conn() *grpc.ClientConn { return c.connection }
 
 // Close ends all producers, tails and tables of the client with [ErrClosed], and waits for their
 // goroutines. Appends that were not sent are refused, and those on their way become unknown. So
-// close or flush the producers first.
+// close or flush the producers first. Close logs the failed Sends that nobody has awaited, in one
+// line for each producer.
 func (c *Client) Close() error {
 	c.mutex.Lock()
 	first := c.life.Err() == nil
 	c.end(ErrClosed)
 	c.mutex.Unlock()
 	c.goroutines.Wait()
+	// The process may end before their timers fire.
+	for b := range c.unheard.Range {
+		b.(*buffer).logUnheard()
+	}
 	if !first {
 		return nil
 	}

@@ -5,6 +5,7 @@ package quorum
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,6 +43,30 @@ func TestAFailedSendIsLoggedUnlessItIsAwaited(t *testing.T) {
 			logs.expect(t, want...)
 		}))
 	}
+}
+
+func TestCloseLogsTheSendsThatItDrops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var logs seen
+		log := judging(&seen{}, func(ctx context.Context, _ *batchEntry) error {
+			<-ctx.Done()
+			return lostLeader
+		})
+		nodes := network{}.serve(t, "first:1", plainServer(log))
+		client := nodes.connect(t, logTo(&logs, slog.LevelError))
+		for _, awaited := range []bool{false, true, false} {
+			producer := must(client.Producer(t.Context(), "t", nil))
+			for range 100 {
+				if pending := producer.Send(t.Context(), value("v")); awaited {
+					pending.Done()
+				}
+			}
+		}
+		expectError(t, client.Close(), nil)
+		expectEqual(t, strings.Join(logs.take(), ", "), unheardSend+", "+unheardSend)
+		time.Sleep(time.Minute)
+		logs.expect(t)
+	})
 }
 
 func TestARefusalThatEndsAShardIsReportedAndDelaysTheNextCall(t *testing.T) {
