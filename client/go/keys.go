@@ -47,15 +47,15 @@ func (c *Client) Get(
 	place := &pb.GetRequest_Partition{Partition: orZero(o.Partition)}
 	request := &pb.GetRequest{ClusterId: c.clusterID, Topic: topic, Place: place, StaleOk: o.StaleOK,
 		KeyKind: &pb.GetRequest_BinaryKey{BinaryKey: []byte(key)}}
-	var count uint32
+	var placed partitioner
 	if o.Partition == nil {
 		described, failure := c.describeForKeys(ctx, topic)
 		if failure != nil {
 			return KeyState{}, failure.during(action)
 		}
 		c.warnOfOutgrownProducers(described)
-		count = described.PartitionCount
-		place.Partition = PartitionOfKey([]byte(key), count)
+		placed = partitionerOf(described)
+		place.Partition = placed.partitionOf([]byte(key))
 		// The number of partitions is valid only for this id.
 		request.TopicId = &described.TopicId
 	}
@@ -63,7 +63,7 @@ func (c *Client) Get(
 	if failure != nil {
 		return KeyState{}, failure.during(action)
 	}
-	c.notePlacement(topic, count)
+	c.notePlacement(topic, placed)
 	state := KeyState{Topic: topic, Partition: place.Partition, Key: key,
 		Next: Position{answer.GetTopicId(), answer.GetNextOffset(), answer.GetLeaderEpoch()}}
 	if record := answer.Record; record != nil {
@@ -73,11 +73,11 @@ func (c *Client) Get(
 	return state, nil
 }
 
-// notePlacement notes the partition count over which a get has hashed its key, or 0 if the caller
-// has named the partition. Such a caller places keys itself, so 0 stays.
-func (c *Client) notePlacement(topic string, count uint32) {
-	if before, known := c.hashedOver.LoadOrStore(topic, count); known && before != uint32(0) {
-		c.hashedOver.Store(topic, count)
+// notePlacement notes how a get has hashed its key, or the zero value if the caller has named the
+// partition. Such a caller places keys itself, so the zero value stays.
+func (c *Client) notePlacement(topic string, placed partitioner) {
+	if before, known := c.hashedOver.LoadOrStore(topic, placed); known && before != (partitioner{}) {
+		c.hashedOver.Store(topic, placed)
 	}
 }
 
@@ -165,9 +165,10 @@ func (p *Producer) checkUpdate(state KeyState, records []Record) *Error {
 // warnOfMisplacedKeys must not refuse them, because a table or a tail does find such keys.
 func (p *Producer) warnOfMisplacedKeys(state KeyState, also []Record) {
 	noted, _ := p.buffer.client.hashedOver.Load(p.topic)
-	count, _ := noted.(uint32)
-	elsewhere := func(r Record) bool { return PartitionOfKey(r.Key, count) != state.Partition }
-	if count == 0 || elsewhere(rowRecord(state.Key, nil)) || !slices.ContainsFunc(also, elsewhere) {
+	placed, _ := noted.(partitioner)
+	elsewhere := func(r Record) bool { return placed.partitionOf(r.Key) != state.Partition }
+	if placed.partitions == 0 || elsewhere(rowRecord(state.Key, nil)) ||
+		!slices.ContainsFunc(also, elsewhere) {
 		return
 	}
 	p.firstMisplacedKey.Do(func() {

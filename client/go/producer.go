@@ -43,13 +43,14 @@ func (o *ProducerOptions) complete() (ProducerOptions, *Error) {
 
 // Producer appends to the partitions of one topic, each record once, through failovers.
 //
-// A record with a key goes to the partition [PartitionOfKey]. Records without one go to one
-// partition at a time, in turn. [Writer] has the guarantees for each partition.
+// A record with a key goes to the partition [PartitionOfKey], which hashes only the key's first
+// component if the topic has key.partitioner=prefix. Records without a key go to one partition at a
+// time, in turn. [Writer] has the guarantees for each partition.
 type Producer struct {
-	buffer     *buffer
-	topic      string
-	topicID    uint64
-	partitions uint32
+	buffer  *buffer
+	topic   string
+	topicID uint64
+	partitioner
 	// An id without a name is valid on every partition.
 	id                          identity
 	firstKey, firstMisplacedKey sync.Once
@@ -82,7 +83,7 @@ func (c *Client) Producer(
 	}
 	return &Producer{
 		buffer: newBuffer(c, o), topic: topic, topicID: cmp.Or(o.TopicID, topicID), id: id,
-		partitions: partitions, writers: map[uint32]*Writer{}, turn: rand.N(partitions),
+		partitioner: partitionerOf(described), writers: map[uint32]*Writer{}, turn: rand.N(partitions),
 	}, nil
 }
 
@@ -132,7 +133,7 @@ func (p *Producer) writerOf(record Record) *Writer {
 			open.Store(p, nil)
 			context.AfterFunc(p.buffer.life, func() { open.Delete(p) })
 		})
-		return p.Partition(PartitionOfKey(record.Key, p.partitions))
+		return p.Partition(p.partitionOf(record.Key))
 	}
 	p.buffer.mutex.Lock()
 	defer p.buffer.mutex.Unlock()

@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"bytes"
-	"encoding/binary"
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
@@ -46,28 +45,4 @@ func recordOf(message *pb.Record, batch *pb.RecordBatch) Record {
 		r.Time = time.UnixMilli(*message.TimestampMs)
 	}
 	return r
-}
-
-// PartitionOfKey returns the partition of a key, as Quorum's other clients and Kafka's Java client
-// choose it. It panics if there are no partitions.
-func PartitionOfKey(key []byte, partitions uint32) uint32 {
-	// Kafka drops the sign bit. The absolute value would give other partitions.
-	return (murmur2(key) & 0x7FFFFFFF) % partitions
-}
-
-// murmur2 is MurmurHash2 of 32 bits with Kafka's seed.
-func murmur2(data []byte) uint32 {
-	const seed, factor = 0x9747B28C, 0x5BD1E995
-	hash := seed ^ uint32(len(data))
-	for ; len(data) >= 4; data = data[4:] {
-		word := binary.LittleEndian.Uint32(data) * factor
-		hash = (hash * factor) ^ ((word ^ (word >> 24)) * factor)
-	}
-	if len(data) > 0 {
-		var awaitWork [4]byte
-		copy(awaitWork[:], data)
-		hash = (hash ^ binary.LittleEndian.Uint32(awaitWork[:])) * factor
-	}
-	hash = (hash ^ (hash >> 13)) * factor
-	return hash ^ (hash >> 15)
 }
