@@ -37,6 +37,8 @@ type Pending struct {
 	// The condition, as in AppendRequest.
 	expected, leaderEpoch *int64
 	sameKeys              bool
+	// Whether the caller tries again after a conflict, which therefore does not stop the writer.
+	retriesConflict bool
 	// The part of the buffer that the append holds.
 	share int64
 	// Whether Flush must report a failure.

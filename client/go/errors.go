@@ -47,8 +47,8 @@ var (
 	// ErrAccessDenied means that the caller lacks a grant. [Error.Metadata] names it.
 	ErrAccessDenied error = reasonError("ACCESS_DENIED")
 
-	// ErrConflict means that the condition of [Producer.CompareAndSet] or of a [KV] has refused the
-	// update. It also matches [ErrRefused]. Get the key, and decide again.
+	// ErrConflict means that the condition of a CompareAndSet or of a [KV] has refused the update.
+	// It also matches [ErrRefused]. Get the key, and decide again.
 	ErrConflict = errors.New("the key may have changed since it was read")
 	// ErrRecordsGone means that retention or compaction has removed records before they were read.
 	ErrRecordsGone = errors.New("the log no longer has the next record")

@@ -13,7 +13,7 @@ import (
 // appends are those of a [Writer]. Once the partition has a new owner, they fail: with [ErrLost] if
 // the member knows of the loss, and otherwise with [ErrFenced].
 //
-// Append, AppendIf, Put and Delete return when the table shows their records, so a decision is not
+// All appends but Send return only when the table shows their records, so that a decision is not
 // made twice. Without a deadline they wait for a leader as long as the shard lives. A revoke does
 // not interrupt an append that was sent. If its context ends for another reason, the shard is lost,
 // because the table may lack a record that is in the log.
@@ -67,12 +67,13 @@ func (s *Shard) AppendIf(ctx context.Context, offset int64, records ...Record) (
 	return s.append(ctx, &Pending{expected: &offset, apart: true}, records...)
 }
 
-// Put is [Writer.Put].
+// Put is [Writer.Put]. It overwrites what other writers, such as a [KV], have written to the key,
+// because fencing stops only earlier owners. [Shard.CompareAndSet] does not.
 func (s *Shard) Put(ctx context.Context, key string, value []byte) (Committed, error) {
 	return s.Append(ctx, rowRecord(key, value))
 }
 
-// Delete is [Writer.Delete].
+// Delete is [Writer.Delete]. Like Put, it overwrites other writers.
 func (s *Shard) Delete(ctx context.Context, key string) (Committed, error) {
 	return s.Append(ctx, Record{Key: []byte(key)})
 }

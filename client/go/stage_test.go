@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"testing"
 	"testing/synctest"
@@ -96,6 +97,8 @@ type stage struct {
 	leads   chan *leadPuppet
 	manys   chan *manyPuppet
 	batches seen
+	// The condition of each batch that has one, as "OFFSET@EPOCH".
+	conditions seen
 	// The outcome of all appends.
 	verdict func() error
 	// The leader epoch of all commits.
@@ -125,7 +128,12 @@ func newStage(t *testing.T) *stage {
 		verdict: func() error { return nil }}
 	nodes := network{}
 	for _, name := range []string{"first:1", "second:1"} {
-		log := judging(&s.batches, func(context.Context, *batchEntry) error { return s.verdict() })
+		log := judging(&s.batches, func(_ context.Context, entry *batchEntry) error {
+			if entry.SameKeys {
+				s.conditions.add(fmt.Sprintf("%d@%d", entry.GetExpectedOffset(), entry.GetLeaderEpoch()))
+			}
+			return s.verdict()
+		})
 		judge := log.batch
 		log.end = 20
 		log.batch = func(ctx context.Context, r *pb.AppendBatchRequest) (*pb.AppendBatchResponse, error) {

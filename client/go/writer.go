@@ -189,7 +189,8 @@ func (w *Writer) fail(appends []*Pending, failure *Error) {
 	for _, p := range appends {
 		w.buffer.settle(p, Committed{}, failure)
 	}
-	if w.buffer.options.StopAtFailure && len(appends) > 0 {
+	if w.buffer.options.StopAtFailure && len(appends) > 0 &&
+		!(appends[0].retriesConflict && failure.cause == ErrConflict) {
 		w.stop(failure)
 	}
 }
