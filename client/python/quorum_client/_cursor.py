@@ -1,7 +1,7 @@
 """Turns the messages of Tail into events, and knows where the next stream must begin."""
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from datetime import datetime
 
 import grpc
@@ -38,8 +38,10 @@ def _record_of(batch: record_pb2.RecordBatch, record: record_pb2.Record) -> Reco
 class Cursor:
     """Has no stream and no clock. A Position follows the events that lead up to it.
 
-    With `by_batch`, a Position follows each batch, and none lies inside one. A snapshot has
-    Positions only if it is a restored log, and the cursor has asked for its offsets."""
+    With `by_batch`, a Position follows each batch, and none lies inside one. No Position lies
+    inside a snapshot, because a reader may collect a snapshot aside, and save its state at each
+    Position. So restored records that have positions follow an empty snapshot, as records of the
+    log. Only the message behind a reset tells whether they do."""
 
     def __init__(
         self, topic: str, partition: int, start: Start, follow: bool, by_batch: bool = False
@@ -55,7 +57,10 @@ class Cursor:
         self._delivered: Position | None = None
         self._snapshot: Position | None = None
         self._resume_token = b""
-        self._has_restored_position = False
+        # The Reset of a restored log, until the next part of its snapshot arrives.
+        self._held_reset: Reset | None = None
+        # True if the events have ended the snapshot that the node is still sending.
+        self._ended_early = False
         self._end: int | None = None
         self._by_batch = by_batch
         # The base offset of a batch whose last part may still come.
@@ -144,30 +149,42 @@ class Cursor:
                 self._close_batch(message.progress.high_watermark == message.progress.next_offset)
         elif kind == "reset":
             self._open_batch = None
-            events.append(self._reset(message.reset, epoch))
+            self._held_reset = reset = self._reset(message.reset, epoch)
+            if not (reset.restored and self._start.restored_offsets):
+                events += self._release_reset()
         elif kind == "snapshot_piece":
-            events.append(SnapshotPiece(message.snapshot_piece.data))
+            events += [*self._release_reset(), SnapshotPiece(message.snapshot_piece.data)]
         elif kind == "snapshot_end" and self._snapshot is not None:
             self.position = self._delivered = self._snapshot
             self._snapshot = None
-            events.append(SnapshotEnd(self.position.offset))
+            if not self._ended_early:
+                events += [*self._release_reset(), SnapshotEnd(self.position.offset)]
         if self.position is not None and self._snapshot is None:
             self.position = Position(self.position.offset, self.position.last_epoch, self._topic_id)
             if self._open_batch is None:
                 events.append(self.position)
         return events
 
+    def _release_reset(self) -> list[Reset]:
+        reset, self._held_reset = self._held_reset, None
+        return [] if reset is None else [reset]
+
     def _snapshot_records(
         self, message: log_pb2.TailResponse.Records, epoch: int | None
-    ) -> Sequence[Record | Position]:
+    ) -> Iterator[Event | Position]:
         """A snapshot comes whole, because a part of it is the state at no offset."""
         records = [_record_of(batch, one) for batch in message.batches for one in batch.records]
-        if not (records and self._start.restored_offsets and message.HasField("next_offset")):
-            return records
-        before = Position(records[0].offset, None, self._topic_id)
-        first = [] if self._has_restored_position else [before]
-        self._has_restored_position = True
-        return [*first, *records, Position(message.next_offset, epoch, self._topic_id)]
+        if not records:
+            return
+        if self._held_reset is not None and message.HasField("next_offset"):
+            self._held_reset, self._ended_early, first = None, True, records[0].offset
+            yield Reset(first, snapshot=True, restored=True)
+            yield SnapshotEnd(first)
+            yield Position(first, None, self._topic_id)
+        yield from self._release_reset()
+        yield from records
+        if self._ended_early and message.HasField("next_offset"):
+            yield Position(message.next_offset, epoch, self._topic_id)
 
     def _records(self, message: log_pb2.TailResponse.Records) -> Iterator[Record | Position]:
         first = 0 if self.position is None else self.position.offset
@@ -201,7 +218,7 @@ class Cursor:
     def _reset(self, reset: log_pb2.TailResponse.Reset, epoch: int | None) -> Reset:
         if reset.HasField("snapshot"):
             self._snapshot = Position(reset.snapshot.end_offset, epoch, self._topic_id)
-            self._has_restored_position = False
+            self._ended_early = False
             restored = reset.kind == log_pb2.SNAPSHOT_KIND_RESTORED
             return Reset(self._snapshot.offset, snapshot=True, restored=restored)
         if not reset.HasField("start_offset"):

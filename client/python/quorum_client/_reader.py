@@ -148,9 +148,9 @@ def explain_reset(reset: Reset) -> str:
     if not reset.restored:
         return f"no longer has the records below offset {reset.offset}"
     return (
-        f"was restored, and its records below offset {reset.offset} form a snapshot; a reader "
-        "starts among them only with the restored topic's id in its position, not before the first "
-        "of them, and with nodes of 0.8.0 or later"
+        f"was restored, and continues at offset {reset.offset}; a reader starts among restored "
+        "records only with the restored topic's id in its position, not before the first of them, "
+        "and with nodes of 0.8.0 or later"
     )
 
 
@@ -194,7 +194,7 @@ class TailBase:
     @property
     def position(self) -> Position | None:
         """The place behind all that the tail has handed out, as the `start` of a later tail. It is
-        None until a node has named the start, and inside a snapshot other than a restored log."""
+        None until a node has named the start, and inside a snapshot."""
         return self._place.position
 
     def _settle(self) -> None:

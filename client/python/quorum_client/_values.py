@@ -102,8 +102,8 @@ class Reset:
     """The log no longer has the reader's position, and continues at `offset`.
 
     With `snapshot`, discard all state: the events up to SnapshotEnd stand for the records below
-    `offset`. Another Reset may come before that end. With `restored`, that snapshot is the content
-    of a backup.
+    `offset`. Another Reset may come before that end. With `restored`, the log comes from a backup.
+    If its records have positions, the snapshot is empty, and they follow as records of the log.
     """
 
     offset: int

@@ -1,5 +1,6 @@
 """Tests positions in a restored log, their text in a group, and a consumer's flow control."""
 
+import itertools
 import logging
 import queue
 import threading
@@ -10,9 +11,10 @@ from unittest import mock
 import case_report
 import quorum_client as quorum
 import scripted_lead_test as scripts
-from quorum_client import Position, RecordsGoneError
+from quorum_client import Position, RecordsGoneError, Reset, SnapshotEnd
 from quorum_client._cursor import Cursor
 from quorum_client._groups import format_position, parse_position
+from quorum_client._v1.log_pb2 import TailResponse
 from scripted_lead_test import added, ending, grant, send
 from scripted_node import Talk, fail
 from support import WAIT, until
@@ -64,16 +66,47 @@ class PositionTest(unittest.TestCase):
 
 
 class RestoredTailTest(scripts.Scripted):
-    def test_each_restored_record_has_a_position_unless_the_node_is_older(self) -> None:
-        for old_node, wanted in [(False, [Position(51, 2, 7), Position(52, 2, 7)]),
-                                 (True, [None, None])]:
-            image = [restored(50, 51, old_node=old_node), restored(60, old_node=old_node)]
-            self.node.tails.append([START, RESET, *image, END])
-            tail = self.client.tail("t", 0)
-            self.assertEqual([next(tail) and tail.position for _ in range(2)], wanted)
-            self.assertEqual(next(tail).offset, 60)
-            self.assertEqual(next(tail.events()), quorum.SnapshotEnd(113))
-            self.assertEqual(tail.position, Position(113, 4, 7))
+    def read(self, count: int, *messages: dict[str, Any]) -> list[tuple[Any, Position | None]]:
+        """Each event, or a record's offset, with the position behind it."""
+        self.node.tails.append([START, *messages])
+        tail = self.client.tail("t", 0)
+        return [(event.offset if isinstance(event, quorum.Record) else event, tail.position)
+                for event in itertools.islice(tail.events(), count)]
+
+    def test_restored_records_with_positions_follow_an_empty_snapshot(self) -> None:
+        beat = {"progress": {"high_watermark": 113}, "resume_token": b"a"}
+        events = self.read(6, RESET, beat, restored(50, 51), restored(60), END, records(114))
+        self.assertEqual(events[:4], [
+            (Reset(50, True), None), (SnapshotEnd(50), Position(50, None, 7)),
+            (50, Position(51, 2, 7)), (51, Position(52, 2, 7))])
+        self.assertEqual([event for event, _ in events[4:]], [60, 114])
+        self.assertTrue(events[0][0].restored)
+
+    def test_restored_records_of_an_older_node_stay_in_the_snapshot(self) -> None:
+        self.assertEqual(self.read(3, RESET, restored(50, old_node=True), END), [
+            (Reset(113, True), None), (50, None), (SnapshotEnd(113), Position(113, 4, 7))])
+
+    def test_a_restored_snapshot_without_records_keeps_its_reset(self) -> None:
+        end = SnapshotEnd(113), Position(113, 4, 7)
+        self.assertEqual(self.read(2, RESET, END), [(Reset(113, True), None), end])
+        self.assertEqual(self.read(3, RESET, {"snapshot_piece": {"data": b"x"}}, END),
+                         [(Reset(113, True), None), (quorum.SnapshotPiece(b"x"), None), end])
+
+    def test_no_position_lies_inside_a_snapshot_wherever_the_node_starts_again(self) -> None:
+        streams = [[RESET, restored(50, old_node=old), restored(60, old_node=old), END]
+                   for old in (False, True)]
+        for first, second, cut in itertools.product(streams, streams, range(4)):
+            cursor, inside, offsets = Cursor("t", 0, "earliest", True), False, []
+            for message in [START, *first[:cut], *second]:
+                for event in cursor.accept(TailResponse(**message)):
+                    if isinstance(event, Reset):
+                        inside, offsets = True, []
+                    elif isinstance(event, quorum.Record):
+                        offsets.append(event.offset)
+                    else:
+                        self.assertEqual(inside, isinstance(event, SnapshotEnd), event)
+                        inside = False
+            self.assertEqual((inside, offsets, cursor.position.offset), (False, [50, 60], 113))
 
     def test_a_bare_offset_is_told_that_the_records_were_restored(self) -> None:
         self.node.tails.append([START, RESET])
