@@ -48,7 +48,9 @@ class Append:
         if isinstance(outcome, QuorumError):
             # A copy, because an exception collects the tracebacks of all who raise it.
             self.future.set_exception(copy.copy(outcome))
-            # `flush` reports the failure, so asyncio need not log it.
-            self.future.exception()
+            if isinstance(self.future, asyncio.Future):
+                # The producer reports the failure, so asyncio need not. A subclass would take this
+                # call for the program's.
+                asyncio.Future.exception(self.future)
         else:
             self.future.set_result(outcome)

@@ -9,6 +9,7 @@ from ._append import Append
 from ._client import ClientCore, is_interrupt
 from ._producer import ProducerCore
 from ._thread import LoopThread
+from ._unheard import SendFuture
 from ._values import Committed, Data, Headers, KeyState, NewRecord
 
 
@@ -53,7 +54,7 @@ class Producer:
         Raises:
             RefusedError: The producer has not taken the append, for example for lack of room.
         """
-        future: Future[Committed] = Future()
+        future = SendFuture()
         records = [NewRecord(value, key, headers, timestamp_ms)]
         self._admit(self._core.prepare(topic, partition, records, expected_offset, future, False))
         return future
@@ -118,8 +119,8 @@ class Producer:
         """Waits for the outcomes of all earlier appends.
 
         If a `send` has failed since the last flush, this raises its error, so that no record is
-        lost silently. Pass `check=False` if you look at each future yourself. A failure that no
-        flush reports within a second is also logged.
+        lost silently. Pass `check=False` if you look at each future yourself. A failure is also
+        logged if, within a second, no flush reports it and the program does not read its future.
         """
         self._thread.run(self._core.flush(check))
 

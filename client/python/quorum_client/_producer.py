@@ -20,6 +20,7 @@ from ._lane import Granted, Lane, Shared
 from ._link import DESCRIBE_TOPIC
 from ._nodes import Nodes
 from ._partitioner import partition_of_key
+from ._unheard import Unheard
 from ._v1 import admin_pb2, record_pb2
 from ._values import (
     Data,
@@ -52,8 +53,6 @@ _RECORD_OVERHEAD_BYTES = 700
 _HEADER_OVERHEAD_BYTES = 130
 # Records without a key go to one partition until they have this size, so that they share batches.
 _TURN_BYTES = 16 << 10
-# A failed send is logged if no flush reports it in this time, which also limits the rate of lines.
-_UNHEARD_SECONDS = 1.0
 
 
 def _encode(new: NewRecord) -> record_pb2.Record:
@@ -149,8 +148,7 @@ class ProducerCore:
         )
         self._lanes: dict[tuple[str, int], Lane] = {}
         self._failure: QuorumError | None = None
-        # The number of failed sends that neither a flush nor the log has reported.
-        self._unheard = 0
+        self._unheard = Unheard(loop)
         self._stopped = False
         self._warned_of_misplaced = False
         self._changed = asyncio.Event()
@@ -280,7 +278,8 @@ class ProducerCore:
         for lane, added in [(lane, lane.added) for lane in self._lanes.values()]:
             while lane.decided < added:
                 await self._changed.wait()
-        failure, self._failure, self._unheard = self._failure, None, 0
+        failure, self._failure = self._failure, None
+        self._unheard.clear()
         if check and failure is not None:
             raise copy.copy(failure)
 
@@ -294,6 +293,7 @@ class ProducerCore:
         if not self._stopped:
             with self._lock:
                 self._closed = self._closed or closed("producer")
+            self._unheard.clear()
             await self.flush(check)
 
     def stop(self, cause: RefusedError | None = None) -> list[asyncio.Task[None]]:
@@ -304,6 +304,7 @@ class ProducerCore:
         self._distribute()
         tasks = [task for lane in list(self._lanes.values()) for task in lane.close(cause)]
         self._stopped = True
+        self._unheard.clear()
         self._notify_all()
         return tasks if self._shared.granted else tasks + self._shared.gatherer.close()
 
@@ -347,21 +348,10 @@ class ProducerCore:
             graver = isinstance(error, UnknownOutcomeError)
             if self._failure is None or (graver and isinstance(self._failure, RefusedError)):
                 self._failure = error
-            self._note_unheard([append for append in appends if not append.awaited], error)
+            # A member logs for its shards, and a program that ends its producer knows the result.
+            if self._shared.granted is None and not self._closed:
+                self._unheard.add((append for append in appends if not append.awaited), error)
         self._notify_all()
-
-    def _note_unheard(self, sends: list[Append], error: QuorumError) -> None:
-        # A member logs for its shards, and a program that aborts its producer knows the result.
-        if self._shared.granted is None and not self._closed:
-            if not self._unheard:
-                self._loop.call_later(_UNHEARD_SECONDS, self._log_unheard, sends[0].topic, error)
-            self._unheard += len(sends)
-
-    def _log_unheard(self, topic: str, error: QuorumError) -> None:
-        count, self._unheard = self._unheard, 0
-        if count and not self._closed:
-            _LOG.error("no flush has reported %d failed sends; the first, to %s: %s",
-                       count, topic, error)
 
     def _notify_all(self) -> None:
         self._changed.set()

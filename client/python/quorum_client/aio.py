@@ -42,6 +42,7 @@ from ._rows import TABLE_BYTES, TableView
 from ._shard import ShardBase, ShardCore
 from ._table import TableCore
 from ._tail_many import ManyCore, Starts, TailManyBase
+from ._unheard import AioSendFuture
 from ._values import (
     Committed,
     Data,
@@ -401,7 +402,7 @@ class Producer:
         expected_offset: int | None,
         awaited: bool = True,
     ) -> asyncio.Future[Committed]:
-        future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
+        future = asyncio.get_running_loop().create_future() if awaited else AioSendFuture()
         append = self._core.prepare(topic, partition, records, expected_offset, future, awaited)
         if not self._core.offer(append):
             await self._core.admit(append)

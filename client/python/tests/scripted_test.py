@@ -170,7 +170,7 @@ class ProducerTest(Scripted):
             producer.send("t", "d", partition=0)
         self.assertRaisesRegex(RefusedError, "closed", producer.send, "t", "e", partition=0)
 
-    @mock.patch("quorum_client._producer._UNHEARD_SECONDS", 0)
+    @mock.patch("quorum_client._unheard._UNHEARD_SECONDS", 0)
     def test_a_failed_send_that_no_flush_reports_is_logged(self) -> None:
         self.node.appends.append(refuse("RESTORING"))
         with self.assertLogs("quorum_client", "ERROR") as logs:

@@ -90,7 +90,7 @@ class WindowTest(unittest.TestCase):
     def setUp(self) -> None:
         self.enterContext(mock.patch("quorum_client._attempts.ATTEMPT_SECONDS", WAIT))
         self.enterContext(mock.patch("quorum_client._window._CREDIT_SECONDS", 100 * WAIT))
-        self.enterContext(mock.patch("quorum_client._producer._UNHEARD_SECONDS", WAIT))
+        self.enterContext(mock.patch("quorum_client._unheard._UNHEARD_SECONDS", WAIT))
         self.node = Partition()
         self.addCleanup(self.node.close)
         self.client = quorum.connect(self.node.address, timeout=WAIT)

@@ -1,0 +1,98 @@
+"""Logs the failed sends whose outcome the program has not read, because their records are lost."""
+
+import asyncio
+import collections
+import concurrent.futures
+import logging
+from collections.abc import Generator, Iterable
+from typing import Any
+
+from ._append import Append
+from ._errors import QuorumError
+from ._values import Committed
+
+_LOG = logging.getLogger("quorum_client")
+# The time in which a program may pick up a failure. It also limits the rate of lines.
+_UNHEARD_SECONDS = 1.0
+
+
+class SendFuture(concurrent.futures.Future[Committed]):
+    """Notes whether its outcome was read. A callback counts as reading."""
+
+    _heard = False
+
+    def result(self, timeout: float | None = None) -> Committed:
+        self.exception(timeout)
+        return super().result()
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        error = super().exception(timeout)
+        self._heard = True
+        return error
+
+    def add_done_callback(self, fn: Any) -> None:
+        self._heard = True
+        super().add_done_callback(fn)
+
+
+class AioSendFuture(asyncio.Future[Committed]):
+    """Like SendFuture. `await` counts as reading too."""
+
+    _heard = False
+
+    def result(self) -> Committed:
+        self.exception()
+        return super().result()
+
+    def exception(self) -> BaseException | None:
+        error = super().exception()
+        self._heard = True
+        return error
+
+    def add_done_callback(self, fn: Any, /, **options: Any) -> None:
+        self._heard = True
+        super().add_done_callback(fn, **options)
+
+    def __await__(self) -> Generator[Any, None, Committed]:
+        self._heard = True
+        return super().__await__()
+
+
+def _is_heard(future: Any) -> bool:
+    # A future that was cancelled after its append was sent never gets the outcome.
+    is_send = isinstance(future, SendFuture | AioSendFuture)
+    return is_send and future._heard and not future.cancelled()
+
+
+class Unheard:
+    """The failed sends of one producer. It runs in the event loop."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
+        # The time at which each is due, its future, its topic and its error; the oldest first.
+        self._failed: collections.deque[tuple[float, object, str, QuorumError]]
+        self._failed = collections.deque()
+        self._timer: asyncio.TimerHandle | None = None
+
+    def add(self, sends: Iterable[Append], error: QuorumError) -> None:
+        due = self._loop.time() + _UNHEARD_SECONDS
+        self._failed += [(due, send.future, send.topic, error) for send in sends]
+        self._plan()
+
+    def clear(self) -> None:
+        self._failed.clear()
+
+    def _plan(self) -> None:
+        if self._failed and self._timer is None:
+            self._timer = self._loop.call_later(_UNHEARD_SECONDS, self._log)
+
+    def _log(self) -> None:
+        self._timer, now, lost = None, self._loop.time(), []
+        while self._failed and self._failed[0][0] <= now:
+            _, future, topic, error = self._failed.popleft()
+            if not _is_heard(future):
+                lost.append((topic, error))
+        if lost:
+            _LOG.error("no flush has reported %d failed sends; the first, to %s: %s",
+                       len(lost), *lost[0])
+        self._plan()
