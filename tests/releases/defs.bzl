@@ -1,7 +1,7 @@
 """The tests of one recorded release. The BUILD file in its folder calls the macro."""
 
 # The gate checks the interface of this release, and ./dev qualify upgrades from it.
-NEWEST = "137e0a5"
+NEWEST = "5f5cf77"
 
 _PROGRAMS = [
     "//service/server:quorumd",
