@@ -300,6 +300,16 @@ enum class Plant {
   kIdleSlotsForgetSlowLeader,
   // A leader takes all appends although it commits only those whose callers have given up.
   kLateCommitsRefuseNothing,
+  // One caller's impossible deadlines make a leader refuse the appends of a patient one.
+  kHastyCallerRefusesOthers,
+  // A node takes any number of waiters for locks, if they are spread over topics.
+  kWaitersOfNodeUnbounded,
+  // A node denies a topic that its copy of the metadata log does not have yet.
+  kLaggingCatalogDeniesTopic,
+  // A prefix that ends within the first component is served by one partition.
+  kOpenComponentHasOnePartition,
+  // A retry's committed_offset counts although the client took it from another partition.
+  kForeignCommittedOffsetCounts,
 };
 
 #ifdef QUORUM_PLANTS

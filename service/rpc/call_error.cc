@@ -1,5 +1,7 @@
 #include "service/rpc/call_error.h"
 
+#include <array>
+#include <atomic>
 #include <chrono>
 #include <utility>
 
@@ -100,6 +102,19 @@ std::string Shorten(std::string text) {
   return text;
 }
 
+// The limits lie in all layers, and the entries of a batch fail within a call that succeeds. So the
+// only place that sees each refusal, and sees it on one node alone, is the maker of its error.
+std::atomic<uint64_t>& RefusalsBy(ThrottleCause cause) {
+  static std::array<std::atomic<uint64_t>, kThrottleCauses> counts{};
+  return counts[static_cast<size_t>(cause)];
+}
+
+CallError UncountedRefusal(ThrottleCause cause, const std::string& what) {
+  return CallError(v1::ERROR_REASON_THROTTLED, absl::StrCat(what, " (limit ", NameOf(cause), ")"))
+      .With("cause", NameOf(cause))
+      .WithRetryAfter(std::chrono::milliseconds(100));
+}
+
 }  // namespace
 
 CallError::CallError(v1::ErrorReason reason, std::string message)
@@ -174,8 +189,23 @@ std::optional<CallError> RefuseAsStray(const Founding* founding) {
   return CallError(v1::ERROR_REASON_LEADER_NOT_AVAILABLE, kStrayReason).With("stray", "true");
 }
 
-CallError Throttled(const std::string& what) {
-  return CallError(v1::ERROR_REASON_THROTTLED, what).WithRetryAfter(std::chrono::milliseconds(100));
+CallError Throttled(ThrottleCause cause, const std::string& what) {
+  RefusalsBy(cause).fetch_add(1, std::memory_order_relaxed);
+  return UncountedRefusal(cause, what);
+}
+
+CallError ShardQueueFull() {
+  return Throttled(ThrottleCause::kShardQueue, "this node is overloaded");
+}
+
+uint64_t ThrottledCount(ThrottleCause cause) { return RefusalsBy(cause).load(); }
+
+FrequentRefusal::FrequentRefusal(ThrottleCause cause, const std::string& what)
+    : cause_(cause), status_(UncountedRefusal(cause, what).Refused().ToGrpc()) {}
+
+const grpc::Status& FrequentRefusal::Refuse() const {
+  RefusalsBy(cause_).fetch_add(1, std::memory_order_relaxed);
+  return status_;
 }
 
 std::string ReasonName(v1::ErrorReason reason) {

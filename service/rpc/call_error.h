@@ -22,6 +22,7 @@
 
 #include "absl/strings/string_view.h"
 #include "quorum/v1/error.pb.h"
+#include "service/base/throttle_cause.h"
 #include "service/base/time.h"
 #include "service/rpc/founding.h"
 
@@ -74,8 +75,25 @@ CallError InvalidField(const std::string& field, const std::string& why);
 CallError OtherCluster(const std::string& cluster_id);
 // The refusal of a client by a stray (founding.h); absent if `founding` is null or no stray's.
 std::optional<CallError> RefuseAsStray(const Founding* founding);
-// The refusal of a call because this node has reached a limit. `what` says which one.
-CallError Throttled(const std::string& what);
+// The refusal of a call because this node has reached a limit. It counts the refusal, so call it
+// once for each, and pass the error of another node on instead.
+CallError Throttled(ThrottleCause cause, const std::string& what);
+// Throttled because the mailbox of a node shard is full.
+CallError ShardQueueFull();
+// The refusals of this process so far.
+uint64_t ThrottledCount(ThrottleCause cause);
+
+// Throttled and Refused for the limits that act when the CPU is short. It encodes its status once.
+class FrequentRefusal {
+ public:
+  FrequentRefusal(ThrottleCause cause, const std::string& what);
+  // Counts a refusal.
+  const grpc::Status& Refuse() const;
+
+ private:
+  const ThrottleCause cause_;
+  const grpc::Status status_;
+};
 
 // Returns the name of a reason without its prefix, as it stands in ErrorInfo.
 std::string ReasonName(v1::ErrorReason reason);

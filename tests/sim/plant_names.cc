@@ -153,6 +153,11 @@ constexpr NamedPlant kPlants[] = {
     {"ThrottledWriteIgnoresDeadline", Plant::kThrottledWriteIgnoresDeadline},
     {"IdleSlotsForgetSlowLeader", Plant::kIdleSlotsForgetSlowLeader},
     {"LateCommitsRefuseNothing", Plant::kLateCommitsRefuseNothing},
+    {"HastyCallerRefusesOthers", Plant::kHastyCallerRefusesOthers},
+    {"WaitersOfNodeUnbounded", Plant::kWaitersOfNodeUnbounded},
+    {"LaggingCatalogDeniesTopic", Plant::kLaggingCatalogDeniesTopic},
+    {"OpenComponentHasOnePartition", Plant::kOpenComponentHasOnePartition},
+    {"ForeignCommittedOffsetCounts", Plant::kForeignCommittedOffsetCounts},
 };
 
 }  // namespace

@@ -80,7 +80,7 @@ class ElectLeader : public PartitionChange<v1::ElectLeaderRequest, v1::ElectLead
     }
     const shard::SubscribeCall call{partition().id, subscriber};
     if (!parts_.shards.ForPartition(call.partition).Post(call) && EndWait()) {
-      Refuse(Throttled("this node is overloaded"));
+      Refuse(ShardQueueFull());
     }
   }
 

@@ -88,7 +88,7 @@ class Refill : public RoutedCall {
                              End(StatusOfVerdict(verdict, request_));
                            }};
     if (parts_.shards.ForPartition(id).Post(std::move(call))) return;
-    End(Throttled("this node is overloaded").ToGrpc());
+    End(ShardQueueFull().ToGrpc());
   }
 
   void TryAt(NodeId /*target*/, const std::shared_ptr<PeerChannel>& channel) override {

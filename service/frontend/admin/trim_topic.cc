@@ -62,7 +62,8 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
     Note(result.hint);
     if (const auto refusal = StartRefusalError(result)) return FailEntry(*refusal);
     if (result.error == raft::RaftError::kThrottled) {
-      return FailEntry(Throttled("too many calls wait for this partition"));
+      return FailEntry(
+          Throttled(ThrottleCause::kSnapshotCalls, "too many calls wait for this partition"));
     }
     if (result.error == raft::RaftError::kRequestTimedOut) {
       return FailEntry(CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,

@@ -1,13 +1,16 @@
 #include "service/frontend/keys/turn_service.h"
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <memory>
 #include <optional>
 #include <utility>
 #include <variant>
 
+#include "absl/strings/str_cat.h"
 #include "quorum/v1/turn.pb.h"
+#include "service/base/plant.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/keys/table/key_topic.h"
 #include "service/frontend/keys/write/turns.h"
@@ -28,6 +31,9 @@ constexpr Duration kTurnWaitMax = std::chrono::seconds(2);
 constexpr Duration kTurnWaitMin = std::chrono::milliseconds(1);
 // Most waits last until their timeout, so a slow network must not make the leader look silent.
 constexpr Duration kTurnHopSlack = std::chrono::milliseconds(400);
+// A node allows one waiter for each so many bytes of --memory-max. Waiters are not charged to that
+// budget, so that they never crowd out a renewal.
+constexpr size_t kBytesPerWaiter = 16 << 10;
 
 class RoutedWait final : public RoutedCall {
  public:
@@ -107,6 +113,14 @@ class RoutedWait final : public RoutedCall {
   const ServedWait call_;
 };
 
+CallError NodeFullOfWaiters(size_t limit) {
+  return Throttled(
+             ThrottleCause::kNodeWaiters,
+             absl::StrCat("this node has ", limit,
+                          " waiters for locks: acquire without `turn`, or raise --memory-max"))
+      .With("limit", absl::StrCat(limit));
+}
+
 void ServeAwaitTurn(TxnParts& shared,
                     const ClientCall<v1::AwaitTurnRequest, v1::AwaitTurnResponse>& call) {
   if (const char* fault = FindWrittenKeyFault(KeyIn(call.request))) {
@@ -140,8 +154,18 @@ void ServeAwaitTurn(TxnParts& shared,
 
 TurnService::TurnService(KeyService& keys)
     : ClientService("quorum.v1.TurnService", keys.writes().tables.parts()) {
-  AddCall<v1::AwaitTurnRequest, v1::AwaitTurnResponse>(
-      "AwaitTurn", [&writes = keys.writes()](const auto& call) { ServeAwaitTurn(writes, call); });
+  const size_t limit =
+      std::max(parts_.limits.turn_waiters_min, parts_.limits.memory_max / kBytesPerWaiter);
+  // A call may be destroyed after this service.
+  const auto open = std::make_shared<std::atomic<size_t>>(0);
+  const auto serve = [&writes = keys.writes(), limit, open](const auto& call) {
+    const bool has_room = ++*open <= limit;
+    call.context.Keep(std::shared_ptr<void>(nullptr, [open](void* /*nothing*/) { --*open; }));
+    if (!has_room && !Planted(Plant::kWaitersOfNodeUnbounded))
+      return call.Fail(NodeFullOfWaiters(limit));
+    ServeAwaitTurn(writes, call);
+  };
+  AddCall<v1::AwaitTurnRequest, v1::AwaitTurnResponse>("AwaitTurn", serve);
 }
 
 }  // namespace quorum::transport

@@ -151,6 +151,7 @@ class RoutedBinding : public RoutedCall {
     }
     as_append.error = result.error;
     as_append.refusal = result.refusal;
+    as_append.cause = result.cause;
     as_append.hint = result.hint;
     error_ = ErrorOf(parts_, as_append, parts_.clock.Now() >= options().deadline);
     Ended(ResultOf(as_append));

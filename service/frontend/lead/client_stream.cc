@@ -21,6 +21,7 @@ size_t QueuedBytesOf(const grpc::ByteBuffer& message) { return message.Length() 
 
 CallError StreamNotRead() {
   return Throttled(
+      ThrottleCause::kSlowClient,
       "the member does not read its stream: keep reading while you work, and join again");
 }
 

@@ -45,7 +45,8 @@ std::shared_ptr<ClientStream> LeadService::Open(ServerCall& call, size_t limit) 
   call.Keep(std::shared_ptr<void>(nullptr, [this](void* /*nothing*/) { --streams_; }));
   if (!has_room) {
     call.Finish(
-        Throttled(absl::StrCat(
+        Throttled(ThrottleCause::kLeadStreams,
+                  absl::StrCat(
                       "this node has ", limit,
                       " or more streams of members and watchers, which is the limit for this call: "
                       "use another node, or raise --memory-max"))

@@ -118,7 +118,8 @@ void PartitionTail::Post(Call call, Done done) {
   const uint64_t ticket = response_timer_->Expect(due, [self = shared_from_this(), latest] {
     if (self->MustEnd(/*checks_topic=*/false)) return;
     if (self->parts_.clock.Now() < latest) return self->Step(Reader::Unanswered{});
-    self->sink_->End(Throttled("other reads keep this node's disk busy").ToGrpc());
+    self->sink_->End(
+        Throttled(ThrottleCause::kDiskReads, "other reads keep this node's disk busy").ToGrpc());
   });
   if constexpr (!std::is_same_v<Call, shard::DescribeCall>) {
     call.renew = [timer = response_timer_, ticket, latest] {
@@ -129,7 +130,7 @@ void PartitionTail::Post(Call call, Done done) {
     if (watch->Claim(ticket)) done(std::move(result));
   };
   if (!parts_.shards.ForPartition(partition_).Post(std::move(call))) {
-    sink_->End(Throttled("this node is overloaded").ToGrpc());
+    sink_->End(ShardQueueFull().ToGrpc());
   }
 }
 

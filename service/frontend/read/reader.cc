@@ -22,7 +22,9 @@ using Phase = TailPlan::Phase;
 Action EndWith(const CallError& error) { return {Action::kEnd, nullptr, error.ToGrpc()}; }
 Action LeaveWith(const CallError& error) { return {Action::kLeave, nullptr, error.ToGrpc()}; }
 
-CallError TooManyReads() { return Throttled("this node has too many pending reads"); }
+CallError TooManyReads() {
+  return Throttled(ThrottleCause::kPendingReads, "this node has too many pending reads");
+}
 
 CallError Behind(const char* why) {
   return RetrySoon(v1::ERROR_REASON_REPLICA_BEHIND,

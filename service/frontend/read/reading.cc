@@ -134,7 +134,8 @@ void LocateReader(ClientParts& parts, const CallOptions& options, const std::str
 }
 
 CallError NoMemoryForReaders() {
-  return Throttled("slow readers use all memory for records: retry later");
+  return Throttled(ThrottleCause::kReaderMemory,
+                   "slow readers use all memory for records: retry later");
 }
 
 CallError Unreadable(Offset offset) {

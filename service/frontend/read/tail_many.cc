@@ -142,7 +142,8 @@ class ManyTails::Slot final : public TailSink, public std::enable_shared_from_th
     if (bytes > kOpenTailBytes && stream_->window_.queued() >= kQueuedBytesMax &&
         !stream_->window_.HasReservation(number)) {
       return stream_->QueueEnd(shared_from_this(),
-                               Throttled("the reader is too slow for the partitions that this node "
+                               Throttled(ThrottleCause::kSlowClient,
+                                         "the reader is too slow for the partitions that this node "
                                          "relays: add the tail again at its last position")
                                    .ToGrpc());
     }
@@ -275,7 +276,8 @@ std::optional<CallError> ManyTails::Admit(const v1::TailRequest& request, Slot* 
   {
     MutexLock lock(&mutex_);
     if (open_.size() > parts_.limits.entries_max) {
-      return Throttled(absl::StrCat("a stream has at most ", parts_.limits.entries_max,
+      return Throttled(ThrottleCause::kStreamTails,
+                       absl::StrCat("a stream has at most ", parts_.limits.entries_max,
                                     " tails: open another stream"));
     }
   }

@@ -51,6 +51,8 @@ struct ClientLimits {
   Duration gather_time = std::chrono::milliseconds(1);
   // The concurrent writes of keys to one partition. Further ones wait (stamp_slots.h).
   size_t stamp_slots = 1'024;
+  // A node has room for so many open AwaitTurn calls, or for more if `memory_max` allows.
+  size_t turn_waiters_min = 4'096;
   // The most entries in a page of List, and in a message of Watch unless one batch has more.
   size_t key_page_entries_max = 1'000;
   // A watcher leaves the feed of a partition once so many bytes wait for it there.

@@ -90,7 +90,9 @@ class ClientService : public Service {
     // Not charged to the appends' pool, because queued appends would leave nothing of it.
     MemoryBudget::Charge charge =
         parts_.memory.Take(MemoryUse::kRecords, kRequestCopies * parsed_bytes);
-    if (!charge) return Throttled("this node has no memory left for long requests").Refused();
+    if (!charge)
+      return Throttled(ThrottleCause::kCallMemory, "this node has no memory left for long requests")
+          .Refused();
     context.Keep(Share(std::move(charge)));
     return std::nullopt;
   }

@@ -64,7 +64,8 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
                     "too few nodes are alive for that many replicas")
           .With("live_nodes", result.live_nodes);
     case ControllerError::kThrottled:
-      return Throttled(result.message.empty() ? "the controller is overloaded" : result.message);
+      return Throttled(ThrottleCause::kController,
+                       result.message.empty() ? "the controller is overloaded" : result.message);
     case ControllerError::kShuttingDown:
       return Worded(v1::ERROR_REASON_SHUTTING_DOWN, result, "this node is shutting down");
     case ControllerError::kOutcomeUnknown:

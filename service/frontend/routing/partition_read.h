@@ -78,7 +78,7 @@ class PartitionRead : public RoutedCall {
     if constexpr (Traits::kForCursors) call.linearizable = shared_.request.linearizable();
     call.deadline = options().deadline;
     if (PostToShard(parts_, partition().id, std::move(call))) return;
-    error_ = Throttled("this node is overloaded").ToRpc();
+    error_ = ShardQueueFull().ToRpc();
     Ended(AttemptResult::kUnknown);
   }
 
@@ -104,7 +104,8 @@ class PartitionRead : public RoutedCall {
       }
       answer_->Clear();
       answer_->set_partition(partition().id.index);
-      error_ = Throttled("this node cannot search the log now").ToRpc();
+      error_ =
+          Throttled(ThrottleCause::kPendingReads, "this node cannot search the log now").ToRpc();
       Ended(AttemptResult::kUnknown);
     };
     SearchTime(parts_.shards.ForPartition(partition().id),

@@ -137,7 +137,7 @@ void RoutedCall::Fail(const CallError& error, AttemptResult result) {
 
 void RoutedCall::PostOrRefuse(shard::ShardCall call) {
   if (PostToShard(parts_, partition_.id, std::move(call))) return;
-  Refuse(Throttled("this node is overloaded"));
+  Refuse(ShardQueueFull());
 }
 
 void RoutedCall::Note(const shard::LeaderHint& hint) {

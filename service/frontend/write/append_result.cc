@@ -67,6 +67,23 @@ std::optional<CallError> RefusalByLog(const shard::AppendResult& result) {
   return std::nullopt;
 }
 
+const char* WhatWaits(ThrottleCause cause) {
+  switch (cause) {
+    case ThrottleCause::kWriterBacklog:
+      return "too many writes of the leader's partitions wait for its disk";
+    case ThrottleCause::kUnsyncedBytes:
+      return "too many bytes of the leader's partitions wait for an fsync";
+    case ThrottleCause::kUncommittedBytes:
+      return "too many bytes of the leader's partitions wait for their followers";
+    case ThrottleCause::kRestorePending:
+      return "the leader does not know yet whether the partition's restore is complete";
+    case ThrottleCause::kCommitPace:
+      return "the partition would not commit this append before its deadline";
+    default:
+      return "too many appends wait for this partition";
+  }
+}
+
 CallError RefusalOf(const ClientParts& parts, const shard::AppendResult& result) {
   std::optional<CallError> by_log = RefusalByLog(result);
   if (by_log.has_value()) return *std::move(by_log);
@@ -83,7 +100,7 @@ CallError RefusalOf(const ClientParts& parts, const shard::AppendResult& result)
       return error.With("leader_epoch", result.hint.epoch.value());
     }
     case raft::RaftError::kThrottled:
-      return Throttled("too many appends wait for this partition");
+      return Throttled(result.cause, WhatWaits(result.cause));
     case raft::RaftError::kRequestTimedOut:
       return CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
                        "the timeout expired before the append reached the log: it is not in the "

@@ -85,6 +85,7 @@ class NamedInit : public RoutedCall {
     as_append.outcome = result.outcome;
     as_append.error = result.error;
     as_append.refusal = result.refusal;
+    as_append.cause = result.cause;
     as_append.hint = result.hint;
     status_ = StatusOf(ErrorOf(parts_, as_append, parts_.clock.Now() >= options().deadline));
     Ended(ResultOf(as_append));

@@ -62,14 +62,15 @@ class PieceUpload : public RoutedCall {
 
   void Post(shard::ShardCall call) {
     if (parts_.shards.ForPartition(partition().id).Post(std::move(call))) return;
-    Fail(Throttled("this node is overloaded"), AttemptResult::kUnknown);
+    Fail(ShardQueueFull(), AttemptResult::kUnknown);
   }
 
   void OnStored(const shard::StartResult& result) {
     Note(result.hint);
     if (result.refusal == shard::StartRefusal::kAboveWatermark) return ConfirmWatermark(result);
     if (result.error == raft::RaftError::kThrottled) {
-      return Fail(Throttled("the leader is overloaded"), AttemptResult::kUnknown);
+      return Fail(Throttled(ThrottleCause::kSnapshotCalls, "the leader is overloaded"),
+                  AttemptResult::kUnknown);
     }
     if (result.error == raft::RaftError::kRequestTimedOut) {
       return Fail(CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,

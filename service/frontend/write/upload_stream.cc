@@ -84,7 +84,9 @@ class UploadStream final : public Reactor, public std::enable_shared_from_this<U
   void Start() {
     self_ = shared_from_this();
     charge_ = parts_.memory.Take(MemoryUse::kRequests, kUploadBytes);
-    if (!charge_) return Fail(Throttled("this node has no memory left for uploads"));
+    if (!charge_)
+      return Fail(
+          Throttled(ThrottleCause::kCallMemory, "this node has no memory left for uploads"));
     ReadMessage();
     Watch();
   }
@@ -116,7 +118,8 @@ class UploadStream final : public Reactor, public std::enable_shared_from_this<U
       waiting_since_ = now;
     }
     lingering_ = parts_.memory.Linger(now, [self = shared_from_this(), now] {
-      self->EndWait(now, Throttled("the upload is slow, and other calls need its memory"));
+      self->EndWait(now, Throttled(ThrottleCause::kSlowClient,
+                                   "the upload is slow, and other calls need its memory"));
     });
     server_call().Read(&wire_);
   }

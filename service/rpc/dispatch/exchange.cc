@@ -289,12 +289,13 @@ class ExchangeLoop final : public Reactor,
   static grpc::Status ClientGone() { return {grpc::StatusCode::CANCELLED, "the client has gone"}; }
 
   CallError NoMemory() {
-    return Throttled("this node has no memory left for calls")
+    return Throttled(ThrottleCause::kCallMemory, "this node has no memory left for calls")
         .WithRetryAfter(budget_->memory.RetryDelay(budget_->clock.Now()));
   }
 
   grpc::Status GivenUp(const std::string& why) const {
-    return Refusal(Throttled("the node has ended this stream, because " + why + ": open a new one")
+    return Refusal(Throttled(ThrottleCause::kSlowClient,
+                             "the node has ended this stream, because " + why + ": open a new one")
                        .WithRetryAfter(Duration::zero()));
   }
 

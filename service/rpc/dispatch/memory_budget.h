@@ -10,7 +10,7 @@
 //   records   records that are being sent to readers, and other long requests: a quarter
 //
 //   MemoryBudget::Charge charge = budget.Take(MemoryUse::kRequests, bytes);
-//   if (!charge) return Throttled("...");
+//   if (!charge) return Throttled(ThrottleCause::kCallMemory, "...");
 //
 // A client that sends its message slowly holds memory for as long as it wants. So each call
 // registers a function that ends it while its message arrives (Linger). When another call has

@@ -129,6 +129,11 @@ void AddProtocol(const NodeStats& stats, Page* page) {
   page->Counter("quorum_call_errors_total",
                 "Calls answered with an error, by the reason of their ErrorInfo or gRPC code.");
   for (const auto& [reason, count] : stats.errors) page->Row(count, {{"reason", reason}});
+  page->Counter("quorum_throttled_total",
+                "Attempts that a limit of this node refused with THROTTLED, by that limit.");
+  for (size_t i = 0; i < kThrottleCauses; ++i) {
+    page->Row(stats.throttled[i], {{"cause", kThrottleCauseNames[i]}});
+  }
 }
 
 void AddAppends(const NodeStats& stats, Page* page) {

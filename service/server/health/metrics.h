@@ -5,6 +5,7 @@
 
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -14,6 +15,7 @@
 #include <vector>
 
 #include "service/base/ids.h"
+#include "service/base/throttle_cause.h"
 #include "service/base/time.h"
 #include "service/base/tls/certificate.h"
 #include "service/rpc/key_stats.h"
@@ -116,6 +118,8 @@ struct NodeStats {
   std::optional<CredentialStats> credentials;
   // Calls that were answered with an error, by reason.
   std::vector<std::pair<std::string, uint64_t>> errors;
+  // By ThrottleCause.
+  std::array<uint64_t, kThrottleCauses> throttled{};
   // The memory that calls of clients hold and may hold, for each use.
   struct Memory {
     std::string use;

@@ -19,6 +19,7 @@
 #include "service/access/jwt.h"
 #include "service/access/key_set.h"
 #include "service/frontend/write/init_producer.h"
+#include "service/rpc/call_error.h"
 #include "service/rpc/dispatch/methods.h"
 #include "service/rpc/receiver.h"
 #include "service/server/health/key_report.h"
@@ -186,6 +187,9 @@ std::optional<FatalError> Front::Listen(const transport::GrpcServerOptions& opti
 
 NodeStats Front::AddStats(NodeStats stats) const {
   stats.errors = errors_.Counts();
+  for (size_t i = 0; i < kThrottleCauses; ++i) {
+    stats.throttled[i] = transport::ThrottledCount(static_cast<ThrottleCause>(i));
+  }
   stats.calls = calls_.Read();
   stats.lead = lead_service_.stats();
   stats.keys = key_service_.stats();

@@ -24,6 +24,7 @@
 #include "service/base/ids.h"
 #include "service/base/log/record_batch.h"
 #include "service/base/log_point.h"
+#include "service/base/throttle_cause.h"
 #include "service/base/time.h"
 #include "service/raft/errors.h"
 #include "service/raft/replica.h"
@@ -77,6 +78,8 @@ struct AppendResult {
   raft::RaftError error = raft::RaftError::kNone;
   // Set if `error` is kNone.
   AppendRefusal refusal = AppendRefusal::kNone;
+  // With kThrottled. The default is the only limit of the core.
+  ThrottleCause cause = ThrottleCause::kAppendsInFlight;
   int32_t producer_epoch = 0;
   int64_t expected_sequence = 0;
   Offset committed_end;
@@ -159,6 +162,8 @@ struct BindingResult {
   // kStorageFull, kFilesLost or kRestoring.
   AppendRefusal refusal = AppendRefusal::kNone;
   LeaderHint hint;
+  // As in AppendResult.
+  ThrottleCause cause = ThrottleCause::kAppendsInFlight;
 };
 
 // Writes a grant, if the name is bound as the call expects. Otherwise the call is answered like a

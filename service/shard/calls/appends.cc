@@ -27,6 +27,12 @@ AppendResult Refused(raft::RaftError error, AppendRefusal refusal = AppendRefusa
 
 AppendResult Refused(AppendRefusal refusal) { return Refused(raft::RaftError::kNone, refusal); }
 
+AppendResult Refused(ThrottleCause cause) {
+  AppendResult result = Refused(raft::RaftError::kThrottled);
+  result.cause = cause;
+  return result;
+}
+
 AppendResult Unknown() {
   AppendResult result;
   result.outcome = AppendResult::Outcome::kUnknown;
@@ -77,8 +83,8 @@ void Appends::OnCall(AppendCall call, MonoTime posted_at, Steps& steps) {
     context_.meter->OnStage(AppendStage::kQueue, context_.now - posted_at, 1);
   }
   const size_t bytes = call.draft.records.size();
-  if (const auto error = WhyRefused(call.partition, bytes, call.deadline)) {
-    return call.done(Refused(*error));
+  if (const auto refusal = WhyRefused(call.partition, bytes, call.deadline)) {
+    return call.done(*refusal);
   }
   const HostedReplica& hosted = *replicas_.Find(call.partition);
   const raft::Token token =
@@ -87,7 +93,7 @@ void Appends::OnCall(AppendCall call, MonoTime posted_at, Steps& steps) {
     // A new leader may not know yet that the restore is committed.
     const bool certain = hosted.points().Newest()->adopted.image.IsAwaited();
     Settle(hosted, token,
-           certain ? Refused(AppendRefusal::kRestoring) : Refused(raft::RaftError::kThrottled));
+           certain ? Refused(AppendRefusal::kRestoring) : Refused(ThrottleCause::kRestorePending));
     return;
   }
   // The batch is judged before the disk is asked for room, so that the retry of a batch in the log
@@ -108,15 +114,15 @@ void Appends::OnCall(AppendCall call, MonoTime posted_at, Steps& steps) {
   } else if (Leads(hosted.replica) && CallerOf(hosted.id) == Caller::kClient &&
              !pace_.Admit(hosted.id, token, bytes, call.useful_if_late ? kNever : call.deadline,
                           context_.now)) {
-    Settle(hosted, token, Refused(raft::RaftError::kThrottled));
+    Settle(hosted, token, Refused(ThrottleCause::kCommitPace));
   } else {
     steps.Add(AppendStep(call.partition, token, std::move(call.draft), call.leader_epoch));
   }
 }
 
 void Appends::OnCall(BindProducerCall call, Steps& steps) {
-  if (const auto error = WhyRefused(call.partition, call.name.size(), call.deadline)) {
-    return call.done(BoundResult({}, Refused(*error)));
+  if (const auto refusal = WhyRefused(call.partition, call.name.size(), call.deadline)) {
+    return call.done(BoundResult({}, *refusal));
   }
   const HostedReplica& hosted = *replicas_.Find(call.partition);
   if (Leads(hosted.replica) && !rooms_.HasRoomForRecords(hosted)) {
@@ -135,28 +141,33 @@ void Appends::OnCall(BindProducerCall call, Steps& steps) {
 }
 
 // Refusals carry no hint, because what the replica knows of its leader may not be synced yet.
-std::optional<raft::RaftError> Appends::WhyRefused(PartitionId partition, size_t bytes,
-                                                   MonoTime deadline) const {
-  if (replicas_.Find(partition) == nullptr) return raft::RaftError::kUnknownTopicOrPartition;
-  const Caller caller = CallerOf(partition);
-  std::optional<raft::RaftError> error;
+std::optional<AppendResult> Appends::WhyRefused(PartitionId partition, size_t bytes,
+                                                MonoTime deadline) const {
+  if (replicas_.Find(partition) == nullptr)
+    return Refused(raft::RaftError::kUnknownTopicOrPartition);
+  std::optional<AppendResult> refusal;
   if (deadline <= context_.now) {
     // The caller no longer waits. If the batch were appended now, the caller could only be told
     // that its outcome is unknown.
-    error = raft::RaftError::kRequestTimedOut;
-  } else if (writer_.IsBehind(caller) || (caller == Caller::kClient && IsFull(bytes))) {
-    error = raft::RaftError::kThrottled;
+    refusal = Refused(raft::RaftError::kRequestTimedOut);
+  } else if (const auto cause = FindFullLimit(CallerOf(partition), bytes)) {
+    refusal = Refused(*cause);
   }
-  if (error.has_value()) context_.seams.observer.OnRefusal(*error);
-  return error;
+  if (refusal.has_value()) context_.seams.observer.OnRefusal(refusal->error);
+  return refusal;
 }
 
-// There are two limits: one for the bytes that wait for the disk, and a higher one for the bytes
-// that wait for other nodes, which takes longer.
-bool Appends::IsFull(size_t bytes) const {
+// The limit for the bytes that wait for other nodes is higher than that for the bytes that wait for
+// the disk, because they wait longer.
+std::optional<ThrottleCause> Appends::FindFullLimit(Caller caller, size_t bytes) const {
+  if (writer_.IsBehind(caller)) return ThrottleCause::kWriterBacklog;
+  if (caller != Caller::kClient) return std::nullopt;
   const size_t max = context_.config.unsynced_bytes_max;
-  return IsAbove(writer_.appended_unsynced(), bytes, max) ||
-         IsAbove(unanswered_bytes_, bytes, kUnansweredFactor * max);
+  if (IsAbove(writer_.appended_unsynced(), bytes, max)) return ThrottleCause::kUnsyncedBytes;
+  if (IsAbove(unanswered_bytes_, bytes, kUnansweredFactor * max)) {
+    return ThrottleCause::kUncommittedBytes;
+  }
+  return std::nullopt;
 }
 
 raft::Token Appends::Await(PartitionId partition, size_t bytes, MonoTime deadline,
@@ -341,7 +352,7 @@ void Appends::Add(const HostedReplica& hosted, Judged judged) {
   }
   std::vector<Judged>& uncertain = judged_[hosted.id];
   if (uncertain.size() >= context_.config.raft.appends_in_flight_max) {
-    Settle(hosted, judged.token, Refused(raft::RaftError::kThrottled));
+    Settle(hosted, judged.token, Refused(ThrottleCause::kAppendsInFlight));
     return;
   }
   waiting_.at(judged.token).refused = refusal;

@@ -113,9 +113,10 @@ class Appends {
   };
 
   // Why the call is refused at once; absent if it is admitted.
-  std::optional<raft::RaftError> WhyRefused(PartitionId partition, size_t bytes,
-                                            MonoTime deadline) const;
-  bool IsFull(size_t bytes) const;
+  std::optional<AppendResult> WhyRefused(PartitionId partition, size_t bytes,
+                                         MonoTime deadline) const;
+  // The limit of the whole shard that has no room for these bytes, if any.
+  std::optional<ThrottleCause> FindFullLimit(Caller caller, size_t bytes) const;
   raft::Token Await(PartitionId partition, size_t bytes, MonoTime deadline,
                     std::optional<MonoTime> posted_at, std::function<void(AppendResult)> done);
   // Answers the caller of the token, if it still waits.

@@ -18,7 +18,7 @@ double InSeconds(Duration time) { return std::chrono::duration<double>(time).cou
 bool CommitPace::Admit(PartitionId partition, raft::Token token, size_t bytes, MonoTime deadline,
                        MonoTime now) {
   Pace& pace = partitions_[partition];
-  if (now < pace.overloaded_until && deadline != kNever &&
+  if (now < pace.overloaded_until && deadline != kNever && IsStanding(pace, deadline - now, now) &&
       static_cast<double>(pace.backlog) >
           pace.bytes_per_second * kPlannedShare * InSeconds(deadline - now)) {
     pace.overloaded_until = std::max(pace.overloaded_until, deadline);
@@ -27,6 +27,13 @@ bool CommitPace::Admit(PartitionId partition, raft::Token token, size_t bytes, M
   pace.backlog += bytes;
   pace.uncommitted[token] = {bytes, pace.backlog, now, deadline};
   return true;
+}
+
+// Callers with impossible deadlines make an idle partition look overloaded, and its demand look
+// like its capacity. The age of the backlog does not depend on any deadline.
+bool CommitPace::IsStanding(const Pace& pace, Duration timeout, MonoTime now) {
+  if (Planted(Plant::kHastyCallerRefusesOthers)) return true;
+  return !pace.uncommitted.empty() && now - pace.uncommitted.begin()->second.at >= timeout / 4;
 }
 
 void CommitPace::Settle(PartitionId partition, raft::Token token, bool committed, MonoTime now) {

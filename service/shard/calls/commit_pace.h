@@ -11,6 +11,8 @@
 //      stall whose backlog commits quickly is no overload.
 //   2. Then an append is refused if the bytes before it would take nearly all of its time, at the
 //      best rate since the last late commit. Its own size does not count, so none starves.
+//      The oldest uncommitted append must also have waited for a quarter of that time, so that
+//      another caller's short deadlines get no patient append refused.
 //   3. The overload ends when refusals and late commits cease, or if even a lone append is late.
 //
 // Thread: the shard thread.
@@ -45,7 +47,7 @@ class CommitPace {
     MonoTime deadline;
   };
   struct Pace {
-    // Bounded by raft::Config::appends_in_flight_max.
+    // The oldest comes first, because tokens rise. Bounded by raft::Config::appends_in_flight_max.
     std::map<raft::Token, Admitted> uncommitted;
     size_t backlog = 0;
     double bytes_per_second = 0;
@@ -54,6 +56,7 @@ class CommitPace {
     MonoTime overloaded_until = MonoTime::min();
   };
 
+  static bool IsStanding(const Pace& pace, Duration timeout, MonoTime now);
   static void NoteCommit(const Admitted& append, MonoTime now, Pace* pace);
 
   // Only those with uncommitted appends, or whose last one ended in an overload.

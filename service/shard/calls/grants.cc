@@ -26,6 +26,7 @@ BindingResult Unbound(raft::RaftError error, AppendRefusal refusal = AppendRefus
 BindingResult Granted(const ProducerBinding& binding, Offset data_end,
                       const AppendResult& appended) {
   BindingResult result = Unbound(appended.error, appended.refusal);
+  result.cause = appended.cause;
   result.hint = appended.hint;
   if (appended.outcome == AppendResult::Outcome::kUnknown) {
     result.report.outcome = BindingReport::Outcome::kUnknown;
@@ -102,8 +103,10 @@ void Appends::OnCall(WhoIsBoundCall call) {
 
 const HostedReplica* Appends::AdmitBinding(PartitionId partition, MonoTime deadline,
                                            const std::function<void(BindingResult)>& done) {
-  if (const auto error = WhyRefused(partition, 0, deadline)) {
-    done(Unbound(*error));
+  if (const auto refusal = WhyRefused(partition, 0, deadline)) {
+    BindingResult result = Unbound(refusal->error);
+    result.cause = refusal->cause;
+    done(result);
     return nullptr;
   }
   const HostedReplica& hosted = *replicas_.Find(partition);
@@ -125,6 +128,7 @@ void Appends::TellHolder(const HostedReplica& hosted, const std::string& name, M
             [holder = producers.HolderOf(name, judged.epoch),
              done = std::move(done)](const AppendResult& told) {
               BindingResult result = Unbound(told.error);
+              result.cause = told.cause;
               result.hint = told.hint;
               if (told.outcome == AppendResult::Outcome::kUnknown) {
                 result.error = raft::RaftError::kRequestTimedOut;

@@ -364,7 +364,8 @@ std::optional<CallError> CallAuthorizer::OpenQuota() {
   if (auto error = CheckDebt()) return error;
   is_open_in_ledger_ = authorizer_.quotas.Open(principal_, calls_max_, authorizer_.clock.Now());
   if (is_open_in_ledger_) return std::nullopt;
-  return Throttled(absl::StrCat(principal_, " has ", calls_max_.value_or(0),
+  return Throttled(ThrottleCause::kCallQuota,
+                   absl::StrCat(principal_, " has ", calls_max_.value_or(0),
                                 " open calls on this node, which is the calls_max of its quota: "
                                 "end some, or have the quota raised"))
       .With("principal", principal_)
@@ -378,7 +379,8 @@ std::optional<CallError> CallAuthorizer::CheckDebt() const {
   const Duration wait = Debt();
   if (wait == Duration::zero()) return std::nullopt;
   const uint64_t rate = rate_.value_or(0);
-  return Throttled(absl::StrCat(principal_, " is above its quota of ", rate,
+  return Throttled(ThrottleCause::kByteQuota,
+                   absl::StrCat(principal_, " is above its quota of ", rate,
                                 meter() == Meter::kReads ? " read" : " written",
                                 " bytes a second on this node: wait, or have the quota raised"))
       .WithRetryAfter(wait)

@@ -47,6 +47,11 @@ void AllowWaiting(const GrpcServerOptions& options, CallServer::Options* served)
       }
     }
   }
+  // Other nodes ask for a ReadIndex with it, and probe a replaced leader.
+  served->may_wait.erase("/quorum.v1.LogService/ListOffsets");
+  // The backlog reads no request, and any of these may renew a lease.
+  served->urgent = {"/quorum.v1.KeyService/Put", "/quorum.v1.KeyService/Txn",
+                    "/quorum.v1.CommitService/Commit"};
   // A waiting call takes its window, and about as much for gRPC's objects.
   served->waiting_max = options.memory_max / 4 / (2 * kStreamWindowBytes);
 }

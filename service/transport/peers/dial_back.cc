@@ -74,7 +74,9 @@ void DialBackServer::Answer(
     return call.Fail(
         InvalidField("dial_back", "needs an address in self, and neither known nor topics"));
   }
-  if (!Begin(claimed.key)) return call.Fail(Throttled("too many addresses are being tested"));
+  if (!Begin(claimed.key))
+    return call.Fail(
+        Throttled(ThrottleCause::kPeerRequests, "too many addresses are being tested"));
   v1::MetadataRequest question;
   question.mutable_envelope()->set_cluster_id(cluster_id_);
   // With the scheme, the address cannot name a local socket or a list of hosts.

@@ -35,15 +35,18 @@ grpc::Status RefusalOf(shard::EnvelopeError error, const Receiver& receiver) {
                               "earlier process on it had confirmed"))
           .ToGrpc();
     case shard::EnvelopeError::kThrottled:
-      return Throttled("too many requests wait for this lane").ToGrpc();
+      return Throttled(ThrottleCause::kPeerRequests, "too many requests wait for this lane")
+          .ToGrpc();
     // The reason stays THROTTLED in the next two cases, because the sender should ask again later.
     case shard::EnvelopeError::kAwaitsVoters:
-      return Throttled(absl::StrCat("node ", receiver.self.id.value(),
+      return Throttled(ThrottleCause::kPeerRequests,
+                       absl::StrCat("node ", receiver.self.id.value(),
                                     " does not vote yet: after its start, it waits for the other "
                                     "voters to confirm that its data directory is current"))
           .ToGrpc();
     case shard::EnvelopeError::kCannotJudgeStart:
-      return Throttled(absl::StrCat("node ", receiver.self.id.value(),
+      return Throttled(ThrottleCause::kPeerRequests,
+                       absl::StrCat("node ", receiver.self.id.value(),
                                     " cannot tell yet whether the sender's data directory is "
                                     "current: it has missed too many of the sender's starts"))
           .ToGrpc();

@@ -6,14 +6,17 @@
 // calls, and then finishes what it can of the running ones, and reads the sockets again.
 //
 // Guarantees:
-//   1. Calls start in the order of their arrival.
+//   1. Calls start in the order of their arrival, except that between two turns each connection
+//      may start a few urgent ones at once. So the renewal of a lease overtakes a flood of reads.
+//      A queue for each connection would give a peer or a proxy only the share of one client.
 //   2. A call is refused only if the backlog has lasted for longer than the call's whole timeout.
 //      So a burst that the node can serve in time loses no call, and one without a deadline is
 //      never refused.
-//   3. After that time, a call is refused if the backlog is full. Otherwise refusals begin when
-//      most calls have waited for three quarters of their timeout. Until the backlog is empty, they
-//      then bring the waits to an eighth of it, because a standing queue serves no more calls, and
-//      leaves them less time at the leader.
+//   3. After that time, refusals begin when most calls have waited for three quarters of their
+//      timeout. A call without a deadline counts as timely. Until the backlog is empty, refusals
+//      then bring the waits to an eighth of the timeout, because a standing queue serves no more
+//      calls, and leaves them less time at the leader.
+//   4. A full backlog refuses nothing for being full, but starts its oldest call.
 //
 // Thread: one poller.
 
@@ -23,8 +26,10 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <string>
 #include <utility>
 
+#include "absl/container/flat_hash_map.h"
 #include "service/base/time.h"
 #include "service/rpc/server_call.h"
 
@@ -38,13 +43,15 @@ class CallBacklog {
   static constexpr int kCallsPerTurn = 32;
   // To refuse thousands at once would take seconds, in which no call starts and no vote is read.
   static constexpr int kRefusalsPerTurn = 3 * kCallsPerTurn;
+  // For each connection. They do not count against the turn.
+  static constexpr int kUrgentCallsPerTurn = 4;
 
   // `ask_for_turn` must arrange one call of Turn, for when the poller has no event ready.
   CallBacklog(const Clock& clock, size_t calls_max, std::function<void()> ask_for_turn)
       : clock_(clock), calls_max_(calls_max), ask_for_turn_(std::move(ask_for_turn)) {}
 
   // Gives the call to `handler`, now or later, or ends it. `handler` must live until then.
-  void Add(ServerCall& call, const CallHandler& handler);
+  void Add(ServerCall& call, const CallHandler& handler, bool is_urgent);
   void Turn();
   // For a server that stops, because only a handler can end its call gracefully.
   void StartAll();
@@ -56,14 +63,16 @@ class CallBacklog {
     MonoTime since;
   };
 
+  void AskForTurn();
   // Applies guarantees 2 and 3.
-  bool IsSurplus(const Waiting& waiting, bool is_full);
+  bool IsSurplus(const Waiting& waiting);
   // Starts or ends the oldest call. If `is_full`, it cannot keep its place.
   void TakeOldest(bool is_full);
 
   const Clock& clock_;
   const size_t calls_max_;
   const std::function<void()> ask_for_turn_;
+  bool awaits_turn_ = false;
   std::deque<Waiting> waiting_;
   // Since when `waiting_` has not been empty. A turn is asked for as long as it is not.
   MonoTime began_;
@@ -73,6 +82,8 @@ class CallBacklog {
   std::optional<Duration> wait_max_;
   int starts_left_ = kCallsPerTurn;
   int refusals_left_ = 0;
+  // The urgent calls since the last turn, by the remote address of their connection.
+  absl::flat_hash_map<std::string, int> urgent_calls_;
 };
 
 }  // namespace quorum::transport

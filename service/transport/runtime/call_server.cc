@@ -52,7 +52,9 @@ class CallServer::PollerCalls final : public CoreCall::Host {
     if (handler == server_.options_.handlers.end()) {
       return call->Finish(grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""));
     }
-    if (options.may_wait.contains(path) && !stopping_) return backlog_.Add(*call, handler->second);
+    if (options.may_wait.contains(path) && !stopping_) {
+      return backlog_.Add(*call, handler->second, options.urgent.contains(path));
+    }
     handler->second(*call);
     if (stopping_) call->Stop();
   }

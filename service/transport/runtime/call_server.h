@@ -47,6 +47,8 @@ class CallServer {
     // The methods whose calls may wait in a backlog, and the size of all backlogs together.
     absl::flat_hash_set<std::string> may_wait;
     size_t waiting_max = 0;
+    // Those of `may_wait` of which a few calls overtake the backlog.
+    absl::flat_hash_set<std::string> urgent;
     // Gets the status of each ServerCall::Finish, on any thread. May be empty.
     std::function<void(const grpc::Status&)> on_status;
     // May be null.

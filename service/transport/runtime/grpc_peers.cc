@@ -22,11 +22,10 @@ bool IsNewestAddress(const AddressBook& book, NodeId node, const std::string& ad
 }
 
 const grpc::Status& NoStreamInTime() {
-  static const auto* const status =
-      new grpc::Status(Throttled("more calls arrive at this node than their leader answers in time")
-                           .Refused()
-                           .ToGrpc());
-  return *status;
+  static const auto* const refusal =
+      new FrequentRefusal(ThrottleCause::kForwardQueue,
+                          "more calls arrive at this node than their leader answers in time");
+  return refusal->Refuse();
 }
 
 }  // namespace

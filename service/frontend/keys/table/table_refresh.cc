@@ -72,7 +72,7 @@ void ApplyNewRecords(ClientParts& parts, PartitionId partition,
     if (timer->Claim(ticket)) done(ApplyBatches(read, weak.lock(), clock));
   };
   if (!parts.shards.ForPartition(partition).Post(std::move(call)) && timer->Claim(ticket)) {
-    done(Refreshed{Throttled("this node is overloaded").ToGrpc()});
+    done(Refreshed{ShardQueueFull().ToGrpc()});
   }
 }
 

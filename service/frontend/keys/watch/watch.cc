@@ -182,7 +182,8 @@ class WatchStream final : public Reactor, public std::enable_shared_from_this<Wa
         writing_.has_value() && parts_.clock.Now() >= written_at_ + kBlockedWriteMax;
     if (!is_blocked || !memory_->IsUnderPressure()) return SetTimer();
     watchers_.NoteStalled();
-    EndLocked(Throttled("the watcher has stopped reading, and others need its memory: resume with "
+    EndLocked(Throttled(ThrottleCause::kSlowClient,
+                        "the watcher has stopped reading, and others need its memory: resume with "
                         "the last token")
                   .WithCode(grpc::StatusCode::UNAVAILABLE)
                   .ToGrpc());

@@ -20,7 +20,8 @@ constexpr Duration kWaitersReturnTime = std::chrono::milliseconds(200);
 constexpr size_t kLightQueuesMax = 64;
 
 CallError TooManyWaiters() {
-  return Throttled(absl::StrCat("the locks of this topic have ", Turns::kPlacesMax,
+  return Throttled(ThrottleCause::kTopicWaiters,
+                   absl::StrCat("the locks of this topic have ", Turns::kPlacesMax,
                                 " waiters on the leader, which is the limit: acquire without "
                                 "`turn`, or retry later"))
       .With("limit", absl::StrCat(Turns::kPlacesMax));

@@ -53,7 +53,7 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
 
   void Post(shard::ShardCall call) {
     if (PostToShard(parts_, partition.id, std::move(call))) return;
-    Refuse(Throttled("this node is overloaded").ToGrpc());
+    Refuse(ShardQueueFull().ToGrpc());
   }
 
   void OnDescribed(const shard::PartitionDescription& own) {

@@ -71,7 +71,8 @@ class TxnFlow final : public RoutedCall {
   }
 
   static CallError NoRoomInTime() {
-    return Throttled("more writes arrive at this partition than it can commit in time");
+    return Throttled(ThrottleCause::kRetryDeadline,
+                     "more writes arrive at this partition than it can commit in time");
   }
 
   // Returns false if the write waits for a slot instead, or has ended.
@@ -257,7 +258,8 @@ class TxnFlow final : public RoutedCall {
   void Refuse(const CallError& error) override {
     // The route blames the leader's absence for each deadline that passes between two attempts.
     const bool found_no_room = was_throttled_ && parts_.clock.Now() >= options().deadline;
-    status_ = CallError(found_no_room ? NoRoomInTime() : error).Refused().ToGrpc();
+    const bool is_named = error.reason() == v1::ERROR_REASON_THROTTLED;
+    status_ = CallError(found_no_room && !is_named ? NoRoomInTime() : error).Refused().ToGrpc();
     Answer();
   }
 
