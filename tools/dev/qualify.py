@@ -1,66 +1,49 @@
 """Runs the stages that a release needs beyond .ci/run, on a copy of HEAD, so that edits cannot
 change a run. A pass is kept until the stage's inputs change, so a stopped run resumes. A stage
-that skips a test has not passed. Several runs at once share the work."""
+that skips a test has not passed. Two stages run at a time, one in each lane of the table. A
+further run waits for the lanes, and so adds no load."""
 
 import argparse
 import contextlib
-import fcntl
-import itertools
-import multiprocessing
 import os
 import re
+import shutil
 import signal
+import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
 import stages
 from stage_inputs import Inputs, git
-from stages import Stage
+from stage_lanes import Lanes
+from stages import Result, Stage
 
 _TIERS = ("full", "release")
 _GATE_TIERS = ("test", "gate")
-# These run first, because the fix of a defect that they find voids all other passes. The groups run
-# side by side: the first mostly compiles, and the second mostly waits.
-_FIRST = (("asan", "tsan", "fuzz"), ("soak", "patroni"))
 _FOLDER = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "quorum-qualify"
 
 
-@contextlib.contextmanager
-def _try_lock(name: str) -> Iterator[bool]:
-    with (_FOLDER / f"{name}.lock").open("w") as lock:
-        try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            yield False
-        else:
-            yield True
-
-
-@contextlib.contextmanager
-def _free_tree() -> Iterator[Path]:
-    """The first tree that no other run uses. Paths repeat, so that Bazel keeps its outputs."""
-    for number in itertools.count(1):
-        with _try_lock(f"tree{number}") as free:
-            if free:
-                yield _FOLDER.resolve() / f"tree{number}"
-                return
-
-
-def _check_out(tree: Path, commit: str) -> None:
+def _check_out(tree: Path, commit: str, hidden: set[str]) -> None:
+    # Without --git-dir, git would pass over a damaged repository and change one around it.
+    here = ("-C", tree, "--git-dir=.git")
     git("init", "--quiet", tree)
-    # Only a killed run can have left it, because we hold the lock.
-    (tree / ".git/index.lock").unlink(missing_ok=True)
-    git("-C", tree, "fetch", "--quiet", "--update-shallow", Path.cwd(), commit)
-    git("-C", tree, "checkout", "--quiet", "--force", "-B", "main", commit)
-    git("-C", tree, "clean", "--quiet", "--force", "-dx", "--exclude=/bazel-*")
+    git(*here, "fetch", "--quiet", "--update-shallow", Path.cwd(), commit)
+    git(*here, "checkout", "--quiet", "--force", "-B", "main", commit)
+    git(*here, "clean", "--quiet", "--force", "-dx", "--exclude=/bazel-*")
+    # A stage that uses files which its row omits must fail, or it could keep a stale pass.
+    patterns = ["/*", *("!/" + re.sub(r"[\\*?\[ ]", r"\\\g<0>", path) for path in hidden)]
+    git(*here, "sparse-checkout", "set", "--no-cone", "--stdin", given="\n".join(patterns).encode())
 
 
-def _hide(tree: Path, paths: set[str]) -> None:
-    """A stage that uses files which its row omits must fail, or it could keep a stale pass."""
-    patterns = ["/*", *("!/" + re.sub(r"[\\*?\[ ]", r"\\\g<0>", path) for path in paths)]
-    git("-C", tree, "sparse-checkout", "set", "--no-cone", "--stdin",
-        given="\n".join(patterns).encode())
+def _prepare(tree: Path, commit: str, hidden: set[str]) -> None:
+    try:
+        _check_out(tree, commit, hidden)
+    except subprocess.CalledProcessError:
+        # A stopped git leaves its locks, and a power cut leaves empty files.
+        print(f"dev: a stopped run has damaged {tree}, so it is cloned again", flush=True)
+        with contextlib.suppress(FileNotFoundError):
+            shutil.rmtree(tree / ".git")
+        _check_out(tree, commit, hidden)
 
 
 def _status(passes: dict[Stage, Path]) -> int:
@@ -71,41 +54,36 @@ def _status(passes: dict[Stage, Path]) -> int:
     return 0 if done == len(passes) else 1
 
 
-def _run(passes: dict[Stage, Path], inputs: Inputs) -> None:
-    (_FOLDER / "passed").mkdir(parents=True, exist_ok=True)
-    with _free_tree() as tree:
-        _check_out(tree, inputs.commit)
-        # Bazel's cache would repeat a skip for ever.
-        os.environ["CI"] = "true"
-        results = []
-        for stage, path in passes.items():
-            with _try_lock(stage.name) as free:
-                if not free:
-                    print(f"dev: another ./dev qualify is running {stage.name}", flush=True)
-                if not free or path.exists():
-                    continue
-                _hide(tree, inputs.unread(stage))
-                results.append(result := stages.run(stage, tree))
-                if not result.failed and not result.skipped:
-                    path.write_text(f"passed at {inputs.commit[:7]}: {result.passed} cases, "
-                                    f"{result.seconds:.0f} s, {result.cpu_seconds:.0f} s of CPU\n")
-        stages.summarize(results)
+def _run(stage: Stage, tree: Path, passed: Path, inputs: Inputs) -> Result | None:
+    # Another run may have passed the stage while this one waited for the lane.
+    if passed.exists():
+        return None
+    _prepare(tree, inputs.commit, inputs.unread(stage))
+    log = _FOLDER / "logs" / f"{stage.name}.log"
+    with log.open("w", encoding="utf-8") as output:
+        result = stages.run(stage, tree, output)
+    if result.failed or result.skipped:
+        print(f"dev: {stage.name} has not passed; its output is in {log}", flush=True)
+    else:
+        passed.write_text(f"passed at {inputs.commit[:7]}: {result.passed} cases, "
+                          f"{result.seconds:.0f} s, {result.cpu_seconds:.0f} s of CPU\n")
+    return result
 
 
 def _run_all(passes: dict[Stage, Path], inputs: Inputs) -> None:
-    groups = [{stage: path for stage, path in passes.items() if stage.name in names}
-              for names in _FIRST]
-    # Only a regular exit stops the daemons.
-    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
-    runs = [multiprocessing.Process(target=_run, args=(group, inputs), daemon=True)
-            for group in groups if group]
-    for run in runs:
-        run.start()
-    for run in runs:
-        run.join()
-    if rest := {stage: path for stage, path in passes.items()
-                if not any(stage in group for group in groups)}:
-        _run(rest, inputs)
+    for name in ("logs", "passed"):
+        (_FOLDER / name).mkdir(parents=True, exist_ok=True)
+    # Bazel's cache would repeat a skip permanently.
+    os.environ["CI"] = "true"
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, lambda number, _: sys.exit(128 + number))
+    print(f"dev: each stage writes its output into {_FOLDER / 'logs'}", flush=True)
+    lanes = Lanes(_FOLDER.resolve(), lambda stage, tree: _run(stage, tree, passes[stage], inputs))
+    try:
+        lanes.run(list(passes))
+    finally:
+        stages.summarize(lanes.results)
+        print(f"this run took {lanes.seconds:.0f} s, and the highest load was {lanes.load_max:.1f}")
 
 
 def main() -> int:
@@ -127,8 +105,9 @@ def main() -> int:
     passes = {one: _FOLDER / "passed" / f"{one.name}-{inputs.digest(one)}" for one in chosen}
     if git("--no-optional-locks", "status", "--porcelain"):
         print(f"dev: this judges {commit[:7]}, without your uncommitted changes", file=sys.stderr)
-    if not options.status:
-        _run_all({stage: path for stage, path in passes.items() if not path.exists()}, inputs)
+    missing = {stage: path for stage, path in passes.items() if not path.exists()}
+    if missing and not options.status:
+        _run_all(missing, inputs)
     return _status(passes)
 
 

@@ -19,17 +19,22 @@ from typing import IO
 
 TABLE = "tools/dev/stages.txt"
 _TIERS = ("test", "gate", "full", "brief", "release", "named")
+_LANES = ("timed", "idle", "both")
 _PRELUDE = ("set -euo pipefail; source tools/dev/common.bash; source tools/dev/stages.bash; "
             "use_bazel; use python; ")
 # As in common.bash.
 _CANNOT_RUN = 77
 _PR_SET_CHILD_SUBREAPER = 36
+# How long a stopped stage may take to clean up.
+_STOP_SECONDS = 60
 
 
 @dataclasses.dataclass(frozen=True)
 class Stage:
     name: str
     tier: str
+    # A pass depends on the repr, and holds in any lane.
+    lane: str = dataclasses.field(repr=False)
     reads: tuple[str, ...]
     command: str
 
@@ -46,12 +51,13 @@ class Result:
 
 
 def parse(table: str) -> list[Stage]:
-    rows = [line.split(maxsplit=3) for line in table.splitlines() if line[:1] not in ("", "#")]
+    rows = [line.split(maxsplit=4) for line in table.splitlines() if line[:1] not in ("", "#")]
     for row in rows:
-        if len(row) != 4 or row[1] not in _TIERS:
-            sys.exit(f"dev: this row of {TABLE} needs four columns and a tier: {' '.join(row)}")
-    return [Stage(name, tier, tuple(reads.split(",")), command)
-            for name, tier, reads, command in rows]
+        if len(row) != 5 or row[1] not in _TIERS or row[2] not in _LANES:
+            sys.exit(f"dev: this row of {TABLE} needs five columns, with a tier and a lane: "
+                     + " ".join(row))
+    return [Stage(name, tier, lane, tuple(reads.split(",")), command)
+            for name, tier, lane, reads, command in rows]
 
 
 def choose(stages: list[Stage], words: Iterable[str]) -> list[Stage]:
@@ -64,7 +70,7 @@ def choose(stages: list[Stage], words: Iterable[str]) -> list[Stage]:
     return [stage for stage in stages if wanted & {stage.name, stage.tier}]
 
 
-def _family(root: int, workspace: Path | None = None) -> dict[int, int]:
+def family(root: int, workspace: Path | None = None) -> dict[int, int]:
     """Maps a process and its descendants to their clock ticks of CPU, which include those of their
     ended children. The Bazel server of `workspace` counts as a descendant, whoever started it."""
     children: dict[int, list[tuple[int, int]]] = {}
@@ -85,15 +91,15 @@ def _family(root: int, workspace: Path | None = None) -> dict[int, int]:
 
 
 def _cpu_seconds(tree: Path) -> float:
-    return sum(_family(os.getpid(), tree).values()) / os.sysconf("SC_CLK_TCK")
+    return sum(family(os.getpid(), tree).values()) / os.sysconf("SC_CLK_TCK")
 
 
-def _read_output(lines: IO[str], result: Result) -> None:
+def _read_output(lines: IO[str], output: IO[str], result: Result) -> None:
     """Passes the lines on. The last counts are those of the stage."""
     last = ""
     with lines:
         for line in lines:
-            print(line, end="", flush=True)
+            print(line, end="", file=output, flush=True)
             last = line.strip() or last
             if found := re.fullmatch(r"(?:\w+: )?(\d+) passed, (\d+) failed\n", line):
                 result.passed, result.failed = int(found[1]), int(found[2])
@@ -103,12 +109,20 @@ def _read_output(lines: IO[str], result: Result) -> None:
     result.reason = result.reason or last.removeprefix("dev: ")
 
 
-def _wait(process: "subprocess.Popen[str]") -> int:
+def _signal_descendants(number: int) -> None:
+    for pid in family(os.getpid()).keys() - {os.getpid()}:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, number)
+
+
+def _wait(process: "subprocess.Popen[str]", reader: threading.Thread) -> int:
     """Also reaps the orphans, so that their CPU time is added to that of this process."""
     def stop(number: int, _: object) -> None:
-        for pid in _family(process.pid):
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, number)
+        signal.signal(number, signal.SIG_IGN)
+        _signal_descendants(number)
+        # The next run must not meet a stage that still cleans up.
+        reader.join(_STOP_SECONDS)
+        _signal_descendants(signal.SIGKILL)
         sys.exit(128 + number)
 
     # Ctrl-C reaches the stage by itself.
@@ -120,7 +134,7 @@ def _wait(process: "subprocess.Popen[str]") -> int:
     return process.returncode
 
 
-def run(stage: Stage, tree: Path) -> Result:
+def run(stage: Stage, tree: Path, output: IO[str] = sys.stdout) -> Result:
     print(f"=== {stage.name}", flush=True)
     # Daemons, such as Bazel's server and the nodes of ./dev up, then stay our descendants.
     ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
@@ -128,9 +142,10 @@ def run(stage: Stage, tree: Path) -> Result:
     process = subprocess.Popen(
         ["bash", "-c", _PRELUDE + stage.command], cwd=tree, text=True, errors="replace",
         stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    reader = threading.Thread(target=_read_output, args=(process.stdout, result), daemon=True)
+    reader = threading.Thread(target=_read_output, args=(process.stdout, output, result),
+                              daemon=True)
     reader.start()
-    code = _wait(process)
+    code = _wait(process, reader)
     reader.join()
     if code == _CANNOT_RUN and not result.failed:
         result.skipped = max(result.skipped, 1)

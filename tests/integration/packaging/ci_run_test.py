@@ -22,6 +22,11 @@ EACH_TIER = [(f"{tier[0]} {tier} -", GOOD)
 BURN = "python3 -c 'import time; any(time.process_time() > 1 for _ in iter(int, 1))'"
 
 
+def hang(name):
+    return (f'if [[ -n ${{HANG:-}} ]]; then echo $$ >"$NOTES/{name}.pid"; '
+            'until [[ -e "$NOTES/go" ]]; do sleep 0.2; done; fi')
+
+
 class TreeCase(unittest.TestCase):
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
@@ -40,10 +45,12 @@ class TreeCase(unittest.TestCase):
         (self.tree / name).write_text(text)
 
     def table(self, *rows):
-        """Each stage also notes that it has started."""
-        self.write("tools/dev/stages.txt", "".join(
-            f'{head} echo {head.split()[0]} >>"$NOTES/started"; {command}\n'
-            for head, command in rows))
+        """A row begins with "NAME TIER READS [LANE]". Each stage also notes that it has started."""
+        lines = []
+        for head, command in rows:
+            name, tier, reads, lane, *_ = *head.split(), "timed"
+            lines += [f'{name} {tier} {lane} {reads} echo {name} >>"$NOTES/started"; {command}\n']
+        self.write("tools/dev/stages.txt", "".join(lines))
 
     def started(self):
         """The stages that have started since the last call."""
@@ -149,7 +156,7 @@ class CiRunTest(TreeCase):
         self.assertIn("needs a clone", self.output)
 
 
-class QualifyTest(TreeCase):
+class CommitCase(TreeCase):
     def commit(self):
         script = "git init -q; git add .; git -c user.name=a -c user.email=a@a.example commit -qm."
         self.assertEqual(self.call("bash", "-ec", script), 0, self.output)
@@ -158,6 +165,8 @@ class QualifyTest(TreeCase):
         """Returns the exit code, and the stages that have started."""
         return self.call("./dev", "qualify", *words), self.started()
 
+
+class QualifyTest(CommitCase):
     def test_a_change_repeats_only_the_stages_that_read_the_file(self):
         self.table(("a gate -", GOOD), ("pages full docs/*,log", GOOD), ("soak release soak", GOOD))
         self.commit()
@@ -165,11 +174,11 @@ class QualifyTest(TreeCase):
         self.assertEqual(self.qualify("soak"), (0, ["soak"]))
         self.assertEqual(self.qualify("--status"), (1, []))
         self.assertEqual(self.qualify(), (0, ["pages"]))
-        for name, again in [("docs/a README.md", ["pages"]), ("service/a.cc", ["soak", "pages"]),
+        for name, again in [("docs/a README.md", ["pages"]), ("service/a.cc", ["pages", "soak"]),
                             ("tests/soak/a.py", ["soak"]), ("tests/integration/log/a", ["pages"]),
-                            ("tests/integration/run.sh", ["soak", "pages"]),
-                            ("tests/integration/harness/a.py", ["soak", "pages"]),
-                            ("tests/sim/defs.bzl", ["soak", "pages"])]:
+                            ("tests/integration/run.sh", ["pages", "soak"]),
+                            ("tests/integration/harness/a.py", ["pages", "soak"]),
+                            ("tests/sim/defs.bzl", ["pages", "soak"])]:
             self.write(name, "new")
             self.assertEqual(self.qualify("--status"), (0, []))
             self.assertIn("uncommitted", self.output)
@@ -210,7 +219,8 @@ class QualifyTest(TreeCase):
     def test_the_rows_of_the_real_table_keep_their_passes_through_unrelated_edits(self):
         names = ["asan", "build-all", "chart", "checkers", "examples", "faults", "soak"]
         rows = map(str.split, (ROOT / "tools/dev/stages.txt").read_text().splitlines())
-        self.table(*((" ".join(row[:3]), GOOD) for row in rows if row and row[0] in names))
+        self.table(*((f"{row[0]} {row[1]} {row[3]}", GOOD)
+                     for row in rows if row and row[0] in names))
         self.write("service/a.cc", "// Old.\nint a = 1;\n")
         self.commit()
         self.assertEqual(self.qualify()[0], 0)
@@ -236,20 +246,13 @@ class QualifyTest(TreeCase):
         self.assertEqual(self.qualify(), (0, list("fr")))
         self.assertEqual(self.qualify("b", "n"), (0, list("bn")))
 
-    def test_the_soak_runs_beside_the_sanitizers_and_before_all_others(self):
-        os.mkfifo(self.folder / "pipe")
-        meet = f'timeout {WAIT_SECONDS} dd %s="$NOTES/pipe"; {GOOD}'
-        self.table(("other full -", GOOD), ("tsan full -", GOOD), ("asan release -", meet % "if"),
-                   ("soak release -", meet % "of"))
-        self.commit()
-        code, (*first, last) = self.qualify()
-        self.assertEqual((code, sorted(first), last), (0, ["asan", "soak", "tsan"], "other"))
-
     def test_a_skip_and_a_failure_are_no_pass(self):
         self.table(("a full -", f"echo 1 skipped, no root; {GOOD}"), ("b full -", "exit 77"),
-                   ("c full -", "false"), ("d full -", GOOD))
+                   ("c full -", "echo why; false"), ("d full -", GOOD))
         self.commit()
         self.assertEqual(self.qualify(), (1, list("abcd")))
+        log = re.search(r"c has not passed; its output is in (.*)", self.output)[1]
+        self.assertEqual(Path(log).read_text(), "why\n")
         self.assertEqual(self.qualify(), (1, list("abc")))
         for name in "abc":
             self.assertEqual(self.qualify("--status", name), (1, []))
@@ -263,30 +266,115 @@ class QualifyTest(TreeCase):
             self.assertEqual(self.qualify(), (0, ["a"]), self.output)
         self.assertFalse((self.tree / "left").exists())
 
-    def test_a_run_may_overlap_another_and_resumes_where_it_was_killed(self):
-        hang = 'if [[ -n ${HANG:-} ]]; then echo $$ >"$NOTES/pid"; sleep 1000; fi'
-        self.table(("a full -", GOOD), ("b full -", f"touch b; {hang}; {GOOD}"),
-                   ("c release -", GOOD), ("d release -", f"test ! -e b; {GOOD}"))
+
+class LanesTest(CommitCase):
+    def start(self, *words):
+        """Starts a run whose stages hang at HANG, until the file `go` exists."""
+        run = self.enterContext(subprocess.Popen(
+            ["./dev", "qualify", *words], cwd=self.tree, start_new_session=True, text=True,
+            env=self.environment | {"HANG": "1"}, stdout=subprocess.PIPE))
+        self.addCleanup(run.wait)
+        self.addCleanup(run.terminate)
+        return run
+
+    def hanging(self, name):
+        """Waits until the stage hangs, and returns the folder of its process."""
+        pid = self.folder / f"{name}.pid"
+        found = wait_until(f"{name} hangs", lambda: pid.exists() and pid.read_text().strip())
+        pid.unlink()
+        return Path("/proc", found)
+
+    def test_each_lane_keeps_its_order_and_a_stage_of_both_runs_last(self):
+        os.mkfifo(self.folder / "pipe")
+        meet = f'timeout {WAIT_SECONDS} dd %s="$NOTES/pipe"; {GOOD}'
+        self.table(("alone full - both", GOOD), ("a release -", meet % "if"), ("b full -", GOOD),
+                   ("x full - idle", meet % "of"), ("y release - idle", GOOD))
         self.commit()
-        pid = self.folder / "pid"
-        for kill, number, names in [(os.killpg, signal.SIGKILL, ["a", "b", "d"]),
-                                    (os.kill, signal.SIGTERM, ["b"])]:
-            pid.write_text("")
-            with subprocess.Popen(["./dev", "qualify"], cwd=self.tree, start_new_session=True,
-                                  env=self.environment | {"HANG": "1"},
-                                  stdout=subprocess.DEVNULL) as run:
-                try:
-                    stat = Path("/proc", wait_until("b hangs", pid.read_text).strip(), "cmdline")
-                    self.assertEqual(self.qualify("b", "d"), (1, names))
-                    self.assertIn("another ./dev qualify is running b", self.output)
-                    self.assertTrue(Path(stat.with_name("cwd"), "b").exists())
-                finally:
-                    kill(run.pid, number)
-                self.assertNotEqual(run.wait(WAIT_SECONDS), 0)
-            wait_until("the stage ends", lambda: self.call("grep", "-q", ".", stat) != 0)
-            self.assertEqual(self.qualify("--status"), (1, []))
-        self.assertEqual(self.qualify(), (0, ["b", "c"]))
-        self.assertEqual(self.qualify("--status"), (0, []))
+        code, (*first, last) = self.qualify()
+        self.assertEqual((code, sorted(first, key="xy".__contains__), last),
+                         (0, list("abxy"), "alone"))
+        self.assertRegex(self.output, r"\n10 passed, 0 failed\n"
+                                      r"this run took \d+ s, and the highest load was \d+\.\d\n")
+
+    def test_a_row_needs_a_lane(self):
+        self.table(("a full - fast", GOOD))
+        self.commit()
+        self.assertEqual(self.qualify(), (1, []))
+        self.assertIn("with a tier and a lane: a full fast", self.output)
+
+    def test_only_the_idle_lane_yields_the_cpu_also_in_sessions_that_it_starts(self):
+        if not Path("/proc/self/autogroup").exists():
+            self.skipTest("this kernel gives sessions no niceness")
+        own = Path("/proc/self/autogroup").read_text()
+        self.write("hang", hang("daemon"))
+        self.table(("a full -", f"{hang('a')}; {GOOD}"),
+                   ("x full - idle", f"setsid --fork bash hang; {hang('x')}; {GOOD}"))
+        self.commit()
+        self.start()
+        timed, *idle = map(self.hanging, ("a", "x", "daemon"))
+        for process in idle:
+            self.assertEqual(os.getpriority(os.PRIO_PROCESS, int(process.name)), 19)
+            group = process / "autogroup"
+            wait_until("the session yields", lambda group=group: "nice 19" in group.read_text())
+        self.assertEqual(os.getpriority(os.PRIO_PROCESS, int(timed.name)), os.nice(0))
+        self.assertIn("nice 0", (timed / "autogroup").read_text())
+        self.assertEqual(Path("/proc/self/autogroup").read_text(), own)
+
+    def test_a_further_run_waits_for_the_lane_and_repeats_no_pass(self):
+        for first, second, lane in [("timed", "timed", "timed"), ("idle", "both", "idle"),
+                                    ("both", "idle", "idle"), ("both", "timed", "timed")]:
+            with self.subTest(first=first, second=second):
+                self.write("file", first + second)
+                self.table((f"a full - {first}", f"{hang('a')}; {GOOD}"),
+                           (f"b full - {second}", GOOD))
+                self.commit()
+                runs = [self.start("a")]
+                self.hanging("a")
+                for name in "ab":
+                    runs.append(self.start(name))
+                    waits = next(line for line in runs[-1].stdout if "waiting" in line)
+                self.assertIn(f"another ./dev qualify in the lane {lane}", waits)
+                self.assertEqual(self.started(), ["a"])
+                (self.folder / "go").touch()
+                self.assertEqual([run.wait(WAIT_SECONDS) for run in runs], [0, 0, 0])
+                self.assertEqual(self.started(), ["b"])
+                (self.folder / "go").unlink()
+
+    def test_a_stop_ends_both_lanes_and_the_next_run_resumes_after_their_cleanup(self):
+        # A stage fails if it starts before its previous run has cleaned up, which takes a second.
+        trap = """trap 'read -t 1 <>"$NOTES/pipe" || rm "$NOTES/%s.busy"' EXIT"""
+        os.mkfifo(self.folder / "pipe")
+        self.table(("a full -", GOOD), *(
+            (f"{name} full - {lane}", f'(set -C; : >"$NOTES/{name}.busy"); {trap % name}; '
+                                      f"{hang(name)}; {GOOD}")
+            for name, lane in (("b", "timed"), ("x", "idle"))), ("c full - both", GOOD))
+        self.commit()
+        for kill, number in [(os.killpg, signal.SIGKILL), (os.killpg, signal.SIGHUP),
+                             (os.killpg, signal.SIGINT), (os.kill, signal.SIGTERM)]:
+            run = self.start()
+            processes = [self.hanging(name) for name in "bx"]
+            kill(run.pid, number)
+            self.assertNotEqual(run.wait(WAIT_SECONDS), 0)
+        self.assertIn("the highest load was", run.stdout.read())
+        self.assertFalse(any((process / "cwd").exists() for process in processes))
+        self.assertCountEqual(self.started(), "a" + 4 * "bx")
+        code, started = self.qualify()
+        self.assertEqual((code, sorted(started)), (0, list("bcx")))
+
+    def test_a_run_resumes_whatever_a_stopped_git_has_left(self):
+        self.write("tests/soak/a.py", "")
+        self.table(("a full -", f"test ! -e tests/soak/a.py; grep $(cat ../wanted) file; {GOOD}"))
+        folder = self.folder / "cache/quorum-qualify"
+        (folder / "timed/.git/info").mkdir(parents=True)
+        self.call("git", "init", self.folder / "cache")
+        for name in ("config.lock", "info/sparse-checkout.lock", "index.lock", "HEAD.lock",
+                     "refs/heads/main.lock", "index", "HEAD"):
+            (folder / "timed/.git" / name).write_text("")
+            (folder / "wanted").write_text(name)
+            self.write("file", name)
+            self.commit()
+            self.assertEqual(self.qualify(), (0, ["a"]), self.output)
+        self.assertEqual(os.listdir(self.folder / "cache/.git/refs/heads"), [])
 
 
 if __name__ == "__main__":
