@@ -4,7 +4,8 @@
 #
 # The images and networks stay in a scratch folder. The base image is a fresh root of Debian 13
 # under the name of Debian's own image, so that the test needs no registry. Each run installs the
-# toolchain in the container again, but Bazel's disk cache stays for the next run.
+# toolchain in the container again. The objects come from this machine's disk cache of Bazel, whose
+# keys contain the path of the toolchain, so the container gets the same path.
 set -euo pipefail
 archive="$(realpath -- "${1:?usage: container_test.sh IMAGE_ARCHIVE}")"
 # shellcheck source=tools/dev/common.bash
@@ -50,33 +51,53 @@ network_config_dir = "${scratch}/networks"
 TEXT
 
 # The mounts of the storage and Bazel's server end with each command.
-buildah() { unshare --mount-proc --pid --fork --kill-child buildah "$@"; }
+confined() { unshare --mount-proc --pid --fork --kill-child "$@"; }
+buildah() { confined buildah "$@"; }
+
+# with_disk_cache COMMAND...: runs the command with a copy of the disk cache in ${scratch}/cache.
+# The copy is an overlay, so the container cannot change the original. The builder must own the
+# files, because Bazel touches each one that it reads. With metacopy, chown copies no data.
+with_disk_cache() {
+  mkdir -p "${caches}"/quorum-bazel/{ac,cas,tmp} "${scratch}"/{cache,upper,work}
+  # shellcheck disable=SC2016 # The inner shell expands them.
+  confined bash -euc '
+    mount -t overlay -o "metacopy=on,lowerdir=$1,upperdir=$2/upper,workdir=$2/work" none "$2/cache"
+    chown -R "$3" "$2"/cache/{ac,cas}
+    chown "$3" "$2"/cache{,/tmp}
+    exec "${@:4}"' - "${caches}/quorum-bazel" "${scratch}" "${builder}" "$@"
+}
 
 make_base_image() {
-  local base trusted=/usr/local/share/machine-ca.crt
+  local base folder trusted=/usr/local/share/machine-ca.crt
   base="$(buildah from scratch)"
   buildah copy "${base}" "${debian}" /
   # The toolchain may come through a proxy whose CA only this machine trusts.
   buildah copy "${base}" "${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}" "${trusted}"
-  # A mount point in the home folder would exist before its user, and so belong to root.
-  buildah run --isolation=chroot "${base}" /usr/bin/install -d -o "${builder}" /cache
+  buildah run --isolation=chroot "${base}" /usr/bin/install -d -o "${builder}" "${caches}"
+  # The path may lead through /root, which is private.
+  folder="${caches}"
+  while folder="${folder%/*}" && [[ -n "${folder}" ]]; do
+    buildah run --isolation=chroot "${base}" /usr/bin/chmod o+rx "${folder}"
+  done
   buildah config "--env=SSL_CERT_FILE=${trusted}" "--env=PIP_CERT=${trusted}" \
-    --env=XDG_CACHE_HOME=/cache \
+    "--env=XDG_CACHE_HOME=${caches}" \
     --env=PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "${base}"
   buildah commit --quiet --rm "${base}" docker.io/library/debian:13-slim
 }
 
 # The id of the user that compiles in the Dockerfile.
 builder=1000
-disk_cache="${debian%/*}/container-bazel"
-install -d -o "${builder}" "${disk_cache}"
+caches="${QUORUM_TOOLS%/*}"
 make_base_image >/dev/null
 
-commit="$(tools/dev/workspace_status.sh | sed -n 's/^STABLE_QUORUM_COMMIT //p')"
-flags=(--isolation=chroot --pull-never "--volume=${disk_cache}:/cache/quorum-bazel")
-[[ -d .git && -z "${QUORUM_COMMIT:-}" ]] || flags+=("--build-arg=QUORUM_COMMIT=${commit}")
-buildah build "${flags[@]}" --tag=quorum-local . >"${scratch}/build.log" 2>&1 || {
+# No cached program names this commit, so the container must compile the stamp and link both.
+commit="$(tools/dev/workspace_status.sh | sed -n 's/^STABLE_QUORUM_COMMIT //p')-container"
+with_disk_cache buildah build --isolation=chroot --pull-never --tag=quorum-local \
+  "--volume=${scratch}/cache:${caches}/quorum-bazel" "--build-arg=QUORUM_COMMIT=${commit}" . \
+  >"${scratch}/build.log" 2>&1 || {
   tail -n 40 "${scratch}/build.log" >&2
   die "the Dockerfile could not be built (above)"
 }
+# Bazel's summary shows how many actions came from the cache.
+sed -n '/^INFO: [0-9]* process/p' "${scratch}/build.log"
 tests/integration/run.sh packaging/container_test.py "${archive}" "${commit}"
