@@ -14,14 +14,17 @@ import sys
 import tempfile
 
 HERE = pathlib.Path(__file__).resolve().parent
-SCHEMAS = ["common", "record", "log", "admin", "lead", "key", "commit", "history", "turn"]
+PROTO = HERE.parents[1] / "proto"
+# The library makes no calls between nodes, and gets the reason of an error as a string.
+UNUSED = {"error", "node", "observer", "voter"}
+SCHEMAS = sorted({path.stem for path in PROTO.glob("quorum/v1/*.proto")} - UNUSED)
 HEADER = "# Written by generate.py. Do not edit.\n"
 MODULE = 'from . import load\n\nglobals().update(load("quorum/v1/{}.proto"))\n'
 
 
 def generate(folder: pathlib.Path) -> None:
     with tempfile.TemporaryDirectory() as made:
-        command = [sys.executable, "-m", "grpc_tools.protoc", f"-I{HERE.parents[1] / 'proto'}"]
+        command = [sys.executable, "-m", "grpc_tools.protoc", f"-I{PROTO}"]
         command += [f"--pyi_out={made}", f"--descriptor_set_out={folder / 'schemas.binpb'}"]
         subprocess.run(command + [f"quorum/v1/{name}.proto" for name in SCHEMAS], check=True)
         for name in SCHEMAS:

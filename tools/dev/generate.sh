@@ -1,7 +1,7 @@
 #!/bin/bash
-# ./dev generate [--flags]: regenerates the committed stubs of the Go and Python clients, and the
-# manual's tables of errors and metrics. --flags also builds the programs, and copies their help
-# into docs/reference.md.
+# ./dev generate [--flags]: regenerates the committed stubs of the Go and Python clients, the
+# Go module's copy of service_config.json, and the manual's tables of errors and metrics. --flags
+# also builds the programs, and copies their help into docs/reference.md.
 set -euo pipefail
 # shellcheck source=tools/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/common.bash"
@@ -19,5 +19,7 @@ use go
 tools="$(tools/install/npm_tools.sh)"
 python="$(tools/install/python_client_tools.sh)"
 "${tools}/node_modules/.bin/buf" generate
+# Go embeds only files of its own module.
+cp client/service_config.json client/go/
 "${python}" -B client/python/generate.py
 "${python}" -B tests/integration/manual/tables.py "${programs[@]}"

@@ -4,6 +4,7 @@ Importing this module generates the stubs.
 """
 
 import hashlib
+import importlib
 import json
 import os
 import secrets
@@ -23,27 +24,19 @@ generated_stubs.make(os.path.join(SCRATCH.name, "stubs"))
 
 import health_pb2  # noqa: E402
 from google.rpc import error_details_pb2, status_pb2  # noqa: E402
-from quorum.v1 import (  # noqa: E402
-    admin_pb2,
-    commit_pb2,
-    history_pb2,
-    key_pb2,
-    lead_pb2,
-    log_pb2,
-    node_pb2,
-    observer_pb2,
-    turn_pb2,
-    voter_pb2,
-)
+from quorum.v1 import key_pb2  # noqa: E402
 
+SCHEMAS = [health_pb2] + [
+    importlib.import_module(f"quorum.v1.{path.stem}_pb2")
+    for path in sorted(Path(generated_stubs.ROOT).glob("proto/quorum/v1/*.proto"))
+]
 # The path and the types of the request and the response, by the short name of the method. Those of
 # KeyService begin with "Key.", because other services have a Get and a Watch too.
 METHODS = {
     ("Key." if module is key_pb2 else "") + method.name: (
         f"/{service.full_name}/{method.name}", getattr(module, method.input_type.name),
         getattr(module, method.output_type.name))
-    for module in (admin_pb2, commit_pb2, history_pb2, key_pb2, lead_pb2, log_pb2, node_pb2,
-                   observer_pb2, turn_pb2, voter_pb2, health_pb2)
+    for module in SCHEMAS
     for service in module.DESCRIPTOR.services_by_name.values()
     for method in service.methods
 }

@@ -15,21 +15,17 @@ import grpc
 
 import case_report
 import generated_stubs
+from gate_support import SCHEMAS
 from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
 from tcp_proxy import FarLink
 
+# Importing gate_support has generated the stubs.
+from quorum.v1 import log_pb2
+
 QUORUMD = sys.argv[1]
-SCRATCH = tempfile.TemporaryDirectory()
-generated_stubs.make(os.path.join(SCRATCH.name, "stubs"))
-
-import health_pb2  # noqa: E402
-from quorum.v1 import admin_pb2, commit_pb2, key_pb2, lead_pb2, log_pb2, node_pb2  # noqa: E402
-from quorum.v1 import history_pb2, observer_pb2, turn_pb2, voter_pb2  # noqa: E402
-
 METHODS = {
     f"/{service.full_name}/{method.name}": method
-    for schema in (admin_pb2, commit_pb2, history_pb2, key_pb2, lead_pb2, log_pb2, node_pb2,
-                   observer_pb2, turn_pb2, voter_pb2, health_pb2)
+    for schema in SCHEMAS
     for service in schema.DESCRIPTOR.services_by_name.values()
     for method in service.methods
 }
