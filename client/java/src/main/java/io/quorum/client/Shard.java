@@ -34,7 +34,7 @@ public interface Shard extends Writer {
 
   /**
    * Acts like {@link Producer#flush()}. When the function returns, the member also waits for its
-   * sends, but only logs their failure.
+   * sends, and logs the failures that the function has not picked up.
    */
   void flush();
 

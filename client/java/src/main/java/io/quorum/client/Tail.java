@@ -18,8 +18,9 @@ public interface Tail extends AutoCloseable {
 
   /**
    * Returns the position behind the polled events, for {@link Start#from(Position)}. It is empty
-   * until a node has named the start, and inside a snapshot. Restored records have positions if the
-   * tail began at the earliest record, or at a position with a topic id.
+   * until a node has named the start, and inside a snapshot. If the tail began at the earliest
+   * record, or at a position with a topic id, restored records have positions. They then follow an
+   * empty snapshot, as records of the log.
    */
   Optional<Position> position();
 

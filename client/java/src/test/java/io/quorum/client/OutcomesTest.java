@@ -2,6 +2,7 @@ package io.quorum.client;
 
 import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.CompletableFuture.supplyAsync;
+import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -24,10 +25,13 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeoutException;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.logging.Logger;
 import java.util.stream.Stream;
@@ -221,7 +225,18 @@ class OutcomesTest {
       var handled = send(writer, "a").exceptionally(error -> null);
       node.next().refuse("ACCESS_DENIED");
       handled.get();
+      List<Consumer<CompletableFuture<Committed>>> lateReaders =
+          List.of(
+              future -> assertThrows(CompletionException.class, future::join),
+              future -> assertThrows(ExecutionException.class, future::get),
+              future -> assertThrows(ExecutionException.class, () -> future.get(1, SECONDS)),
+              future -> assertTrue(future.isCompletedExceptionally()),
+              future -> assertTrue(future.handle((result, error) -> error != null).join()));
+      // The library itself refuses this, so each future has failed before it is read.
+      var huge = List.of(NewRecord.ofValue(ByteString.copyFrom(new byte[17 << 20])));
+      lateReaders.forEach(reader -> reader.accept(writer.send(huge)));
       var unused = send(writer, "b");
+      assertThrows(TimeoutException.class, () -> unused.get(0, SECONDS));
       node.next().refuse("RECORD_TOO_LARGE");
       assertTrue(log.take().endsWith("(1 in all); the first was to t:0: RECORD_TOO_LARGE: "));
     }

@@ -8,6 +8,7 @@ import io.quorum.client.RefusedException;
 import io.quorum.client.UnknownOutcomeException;
 import java.lang.System.Logger.Level;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Deque;
 import java.util.LinkedHashMap;
 import java.util.Map;
@@ -24,6 +25,8 @@ final class AppendBuffer {
   private static final int HEADER_OVERHEAD = 100;
   private static final long UNHEARD_MS = 1000;
 
+  private record FailedSend(SendFuture future, TopicPartition place, QuorumException error, long at) {}
+
   private final long capacity;
   private final ReentrantLock lock = new ReentrantLock();
   private final Condition released = lock.newCondition();
@@ -34,9 +37,9 @@ final class AppendBuffer {
   private long admitted;
   private long used;
   private @Nullable QuorumException unreported;
-  // The failed sends that nobody has received, and the first of them.
-  private long unheard;
-  private String firstUnheard = "";
+  // The failed sends that the program may still pick up, oldest first.
+  private final Deque<FailedSend> unheard = new ArrayDeque<>();
+  private boolean logIsDue;
   private @Nullable Failure closed;
 
   AppendBuffer(long capacity) {
@@ -84,29 +87,45 @@ final class AppendBuffer {
   /**
    * Otherwise a program that ignores its futures, and never flushes, would lose records silently.
    */
-  void logUnlessFlushed(TopicPartition place, QuorumException error) {
+  void logUnlessRead(SendFuture future, TopicPartition place, QuorumException error) {
     lock.lock();
     try {
-      if (unheard++ == 0) {
-        firstUnheard = place + ": " + error.getMessage();
-        CompletableFuture.delayedExecutor(UNHEARD_MS, MILLISECONDS, Runnable::run)
-            .execute(this::logUnheard);
-      }
+      unheard.add(new FailedSend(future, place, error, Time.now()));
+      planLog();
     } finally {
       lock.unlock();
     }
   }
 
-  private void logUnheard() {
+  private void planLog() {
+    if (!logIsDue && !unheard.isEmpty()) {
+      logIsDue = true;
+      CompletableFuture.delayedExecutor(UNHEARD_MS, MILLISECONDS, Runnable::run)
+          .execute(this::onLogDue);
+    }
+  }
+
+  private void onLogDue() {
     lock.lock();
     try {
-      if (unheard > 0) {
-        String text = "a send has failed, and nobody awaits it (%d in all); the first was to %s";
-        Log.write(Level.ERROR, text.formatted(unheard, firstUnheard));
-        unheard = 0;
-      }
+      logIsDue = false;
+      logUnheard(Time.now() - UNHEARD_MS);
+      planLog();
     } finally {
       lock.unlock();
+    }
+  }
+
+  private void logUnheard(long failedBy) {
+    var lost = new ArrayList<FailedSend>();
+    while (!unheard.isEmpty() && unheard.element().at <= failedBy) {
+      lost.add(unheard.remove());
+    }
+    lost.removeIf(send -> send.future.wasRead());
+    if (!lost.isEmpty()) {
+      String text = "a send has failed, and nobody awaits it (%d in all); the first was to %s: %s";
+      FailedSend first = lost.get(0);
+      Log.write(Level.ERROR, text.formatted(lost.size(), first.place, first.error.getMessage()));
     }
   }
 
@@ -116,25 +135,42 @@ final class AppendBuffer {
     return first == null || hides ? second : first;
   }
 
-  /** Waits until all earlier appends are released. */
+  /** Waits until all earlier appends are released, and throws the failure of a send. */
   void flush() {
     lock.lock();
+    try {
+      awaitEarlier();
+      QuorumException error = unreported;
+      unreported = null;
+      unheard.clear();
+      if (error != null) {
+        throw error;
+      }
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Like {@link #flush}, but logs the failures that the program has not picked up. */
+  void flushToLog() {
+    lock.lock();
+    try {
+      awaitEarlier();
+      logUnheard(Time.NEVER);
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  private void awaitEarlier() {
     try {
       long last = admitted;
       while (!pending.isEmpty() && pending.values().iterator().next() <= last) {
         released.await();
       }
-      QuorumException error = unreported;
-      unreported = null;
-      unheard = 0;
-      if (error != null) {
-        throw error;
-      }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw Failure.interrupted().with(Failure.Effect.UNKNOWN).toException();
-    } finally {
-      lock.unlock();
     }
   }
 

@@ -10,6 +10,7 @@ import io.quorum.client.Start;
 import io.quorum.client.TailEvent;
 import io.quorum.v1.Record;
 import io.quorum.v1.RecordBatch;
+import io.quorum.v1.SnapshotKind;
 import io.quorum.v1.TailRequest;
 import io.quorum.v1.TailResponse;
 import java.time.Instant;
@@ -44,8 +45,10 @@ final class Cursor {
   private @Nullable Position delivered;
   // The end of the snapshot that is being read.
   private @Nullable Position snapshot;
-  // The position inside that snapshot, if it has restored records and the node reports one.
-  private @Nullable Position restored;
+  // The reset of a restored snapshot waits, because its offset depends on the first records.
+  private boolean resetHeld;
+  // The end of a restored snapshot whose records are being delivered as records of the log.
+  private @Nullable Position restoredEnd;
   private ByteString resumeToken = ByteString.EMPTY;
   // The base offset of a batch whose last part may still come.
   private long openBatch = NO_BATCH;
@@ -87,16 +90,18 @@ final class Cursor {
     return cursor;
   }
 
-  /** Null until a node has named the start, and inside a snapshot unless it is restored. */
+  /** Null until a node has named the start, and inside a snapshot. */
   @Nullable Position position() {
-    Position known = snapshot != null ? restored : position;
-    return known == null ? null : at(known.offset(), known.lastEpoch());
+    return snapshot != null || position == null
+        ? null
+        : at(position.offset(), position.lastEpoch());
   }
 
   TailRequest.Builder request() {
     TailRequest.Builder request = start.toBuilder();
-    Position from = snapshot != null ? snapshot : position;
-    if (snapshot != null) {
+    Position streamed = snapshot != null ? snapshot : restoredEnd;
+    Position from = streamed != null ? streamed : position;
+    if (streamed != null) {
       request.setResumeToken(resumeToken);
     } else if (position != null) {
       request.setOffset(position.offset());
@@ -110,6 +115,7 @@ final class Cursor {
   /** After RECORDS_LOST, returns true if the lost records may all be control records. */
   boolean stepBack() {
     if (snapshot != null
+        || restoredEnd != null
         || position == null
         || delivered == null
         || delivered.offset() >= position.offset()) {
@@ -125,8 +131,13 @@ final class Cursor {
     if (!message.getResumeToken().isEmpty()) {
       resumeToken = message.getResumeToken();
     }
+    if (resetHeld) {
+      releaseReset(message, sink);
+    }
     if (message.hasRecords() && snapshot != null) {
-      acceptInSnapshot(message.getRecords(), epoch, sink);
+      for (RecordBatch batch : message.getRecords().getBatchesList()) {
+        batch.getRecordsList().forEach(record -> sink.onEntry(entry(batch, record), NO_POSITION));
+      }
     } else if (message.hasRecords()) {
       TailResponse.Records records = message.getRecords();
       records.getBatchesList().forEach(batch -> acceptBatch(batch, sink));
@@ -150,26 +161,48 @@ final class Cursor {
             "",
             "the node sent an unknown kind of reset; upgrade this client");
       }
-      sink.onEvent(reset(message.getReset(), epoch));
+      reset(message.getReset(), epoch, sink);
     } else if (message.hasSnapshotPiece()) {
       ByteString data = message.getSnapshotPiece().getData();
       sink.onEvent(new Values.SnapshotPiece(place.topic(), place.partition(), data));
     } else if (message.hasSnapshotEnd() && snapshot != null) {
       sink.onEvent(new Values.SnapshotEnd(place.topic(), place.partition(), snapshot.offset()));
       moveTo(snapshot);
+    } else if (message.hasSnapshotEnd() && restoredEnd != null) {
+      moveTo(restoredEnd);
+      restoredEnd = null;
     }
     Position reached = position();
-    if (reached != null && snapshot == null && openBatch == NO_BATCH) {
+    if (reached != null && openBatch == NO_BATCH) {
       sink.onBoundary(reached);
     }
     return null;
   }
 
-  private void acceptInSnapshot(TailResponse.Records records, long epoch, Sink sink) {
-    restored = records.hasNextOffset() ? at(records.getNextOffset(), epoch) : null;
-    for (RecordBatch batch : records.getBatchesList()) {
-      long batchEpoch = restored != null ? batch.getLeaderEpoch() : NO_POSITION;
-      batch.getRecordsList().forEach(record -> sink.onEntry(entry(batch, record), batchEpoch));
+  /**
+   * A reader may collect a snapshot aside, and save its state whenever it has a position. So if
+   * restored records have positions, their snapshot ends before the first of them.
+   */
+  private void releaseReset(TailResponse message, Sink sink) {
+    TailResponse.Records records = message.getRecords();
+    RecordBatch first =
+        records.getBatchesList().stream()
+            .filter(batch -> batch.getRecordsCount() > 0)
+            .findFirst()
+            .orElse(null);
+    if (first == null && !message.hasSnapshotPiece() && !message.hasSnapshotEnd()) {
+      return;
+    }
+    resetHeld = false;
+    long offset = requireNonNull(snapshot).offset();
+    if (first != null && records.hasNextOffset()) {
+      restoredEnd = snapshot;
+      offset = first.getBaseOffset() + first.getRecords(0).getOffsetDelta();
+      moveTo(at(offset, first.getLeaderEpoch()));
+    }
+    sink.onEvent(new Values.Reset(place.topic(), place.partition(), offset, true));
+    if (restoredEnd != null) {
+      sink.onEvent(new Values.SnapshotEnd(place.topic(), place.partition(), offset));
     }
   }
 
@@ -217,16 +250,19 @@ final class Cursor {
     }
   }
 
-  private TailEvent reset(TailResponse.Reset reset, long epoch) {
+  private void reset(TailResponse.Reset reset, long epoch, Sink sink) {
     openBatch = NO_BATCH;
-    restored = null;
+    restoredEnd = null;
+    resetHeld = start.getRestoredOffsets() && reset.getKind() == SnapshotKind.SNAPSHOT_KIND_RESTORED;
     long offset = reset.hasSnapshot() ? reset.getSnapshot().getEndOffset() : reset.getStartOffset();
     if (reset.hasSnapshot()) {
       snapshot = at(offset, epoch);
     } else {
       moveTo(at(offset, epoch));
     }
-    return new Values.Reset(place.topic(), place.partition(), offset, reset.hasSnapshot());
+    if (!resetHeld) {
+      sink.onEvent(new Values.Reset(place.topic(), place.partition(), offset, reset.hasSnapshot()));
+    }
   }
 
   private void moveTo(Position end) {

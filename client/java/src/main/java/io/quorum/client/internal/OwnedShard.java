@@ -145,6 +145,11 @@ final class OwnedShard implements Shard, Sequencer.Owner {
     }
   }
 
+  /** Waits for the sends of a function that has returned, in its thread. */
+  void flushToLog() {
+    buffer.flushToLog();
+  }
+
   /** Like {@link #held}, but also true after a revoke. Any thread may ask. */
   boolean acceptsAppends() {
     return leaseHolds.getAsBoolean() && !lost;

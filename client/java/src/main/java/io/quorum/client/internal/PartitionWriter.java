@@ -46,7 +46,7 @@ final class PartitionWriter implements Writer {
 
   @Override
   public CompletableFuture<Committed> send(List<NewRecord> records) {
-    var future = new CompletableFuture<Committed>();
+    var future = new SendFuture();
     try {
       submit(records, null, append -> loop.callbacks().execute(() -> deliver(append, future)));
     } catch (RefusedException e) {
@@ -70,7 +70,7 @@ final class PartitionWriter implements Writer {
   }
 
   /** Releases the memory last, so that slow callbacks slow down the senders. */
-  private void deliver(Append append, CompletableFuture<Committed> future) {
+  private void deliver(Append append, SendFuture future) {
     try {
       future.complete(append.outcome.await(loop));
     } catch (QuorumException e) {
@@ -80,10 +80,10 @@ final class PartitionWriter implements Writer {
     }
   }
 
-  private void fail(CompletableFuture<Committed> future, QuorumException error) {
+  private void fail(SendFuture future, QuorumException error) {
     buffer.report(error);
     if (future.getNumberOfDependents() == 0) {
-      buffer.logUnlessFlushed(sequencer.place, error);
+      buffer.logUnlessRead(future, sequencer.place, error);
     }
     future.completeExceptionally(error);
   }

@@ -61,12 +61,12 @@ final class ShardThreads {
     }
   }
 
-  /** A failure is only logged, because the function may have handled it through its future. */
+  /** Only an interrupt ends the wait with an error, and that is no failure of the function. */
   private static void awaitSends(OwnedShard shard) {
     try {
-      shard.flush();
+      shard.flushToLog();
     } catch (QuorumException e) {
-      Log.write(Level.WARNING, "a send of the " + shard + " has failed: " + e.getMessage());
+      Log.write(Level.WARNING, "the sends of the " + shard + " may have failed: " + e.getMessage());
     }
   }
 }

@@ -13,6 +13,7 @@ import io.quorum.client.Start;
 import io.quorum.client.TailEvent;
 import io.quorum.v1.Record;
 import io.quorum.v1.RecordBatch;
+import io.quorum.v1.SnapshotKind;
 import io.quorum.v1.TailResponse;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -51,7 +52,7 @@ class CursorTest {
     assertNull(cursor.position());
     assertEquals("2", cursor.request().getResumeToken().toStringUtf8());
     assertEquals(Set.of(ByteString.copyFromUtf8("old")), rows.state().rows().keySet());
-    accept(TailResponse.newBuilder().setSnapshotEnd(TailResponse.SnapshotEnd.getDefaultInstance()));
+    accept(snapshotEnd());
     assertEquals(Set.of(ByteString.copyFromUtf8("new")), rows.state().rows().keySet());
     assertEquals(new Position(10, 3, 0), rows.position());
   }
@@ -72,25 +73,16 @@ class CursorTest {
   }
 
   @Test
-  void restoredRecordsHavePositionsOnlyIfNodeReportsThem() {
-    Cursor tail = Cursor.ofConsumer(new TopicPartition("t", 0), Start.earliest(), 7);
-    var epochs = new ArrayList<Long>();
-    var sink =
-        new Cursor.Sink() {
-          @Override
-          public void onEvent(TailEvent event) {}
-
-          @Override
-          public void onEntry(TailEvent.Entry entry, long epoch) {
-            epochs.add(epoch);
-          }
-        };
-    var reset = TailResponse.newBuilder().setLastEpoch(3);
-    reset.getResetBuilder().getSnapshotBuilder().setEndOffset(10);
-    tail.accept(reset.build(), sink);
+  void restoredRecordsWithPositionsFollowEmptySnapshot() {
+    Cursor tail = Cursor.ofTail(new TopicPartition("t", 0), Start.earliest());
+    assertEquals(List.of(), events(tail, restoredReset()));
+    var progress = TailResponse.newBuilder();
+    progress.getProgressBuilder().setTopicId(7);
+    assertEquals(List.of(), events(tail, progress));
     assertNull(tail.position());
-    var part = records(batch(4, 0, "a"), 5, 12).setLastEpoch(1);
-    tail.accept(part.setResumeToken(ByteString.copyFromUtf8("2")).build(), sink);
+    var part = records(batch(3, 1, "a"), 5, 12).setLastEpoch(1);
+    part.setResumeToken(ByteString.copyFromUtf8("2"));
+    assertEquals(List.of("reset 4", "end 4", "entry 4"), events(tail, part));
     assertEquals(new Position(5, 1, 7), tail.position());
     assertEquals("2", tail.request().getResumeToken().toStringUtf8());
     assertEquals(3, tail.request().getLastEpoch());
@@ -98,9 +90,27 @@ class CursorTest {
     // The stream has moved to an older node.
     part = records(batch(5, 0, "b"), 0, 12);
     part.getRecordsBuilder().clearNextOffset();
-    tail.accept(part.build(), sink);
+    assertEquals(List.of("entry 5"), events(tail, part));
+    assertEquals(new Position(6, 1, 7), tail.position());
+    assertEquals(List.of(), events(tail, snapshotEnd()));
+    assertEquals(new Position(10, 3, 7), tail.position());
+    assertEquals(10, tail.request().getOffset());
+  }
+
+  @Test
+  void restoredRecordsWithoutPositionsStayInTheirSnapshot() {
+    Cursor tail = Cursor.ofTail(new TopicPartition("t", 0), Start.earliest());
+    assertEquals(List.of(), events(tail, restoredReset()));
+    var part = records(batch(4, 0, "a"), 0, 12);
+    part.getRecordsBuilder().clearNextOffset();
+    assertEquals(List.of("reset 10", "entry 4"), events(tail, part));
+    // Even a node that names positions gives none inside a snapshot that has begun.
+    assertEquals(List.of("entry 5"), events(tail, records(batch(5, 0, "b"), 6, 12)));
     assertNull(tail.position());
-    assertEquals(List.of(1L, Cursor.NO_POSITION), epochs);
+    assertEquals(List.of("end 10"), events(tail, snapshotEnd()));
+
+    assertEquals(List.of(), events(tail, restoredReset()));
+    assertEquals(List.of("reset 10", "end 10"), events(tail, snapshotEnd()));
   }
 
   @Test
@@ -118,6 +128,33 @@ class CursorTest {
         TailResponse.newBuilder()
             .setSnapshotPiece(TailResponse.SnapshotPiece.getDefaultInstance()));
     assertThrows(RefusedException.class, rows::size);
+  }
+
+  private static List<String> events(Cursor tail, TailResponse.Builder message) {
+    var events = new ArrayList<String>();
+    Cursor.Sink sink =
+        event -> {
+          if (event instanceof TailEvent.Reset reset && reset.snapshot()) {
+            events.add("reset " + reset.offset());
+          } else if (event instanceof TailEvent.SnapshotEnd end) {
+            events.add("end " + end.offset());
+          } else {
+            events.add("entry " + ((TailEvent.Entry) event).offset());
+          }
+        };
+    assertNull(tail.accept(message.build(), sink));
+    return events;
+  }
+
+  private static TailResponse.Builder restoredReset() {
+    var message = TailResponse.newBuilder().setLastEpoch(3);
+    var reset = message.getResetBuilder().setKind(SnapshotKind.SNAPSHOT_KIND_RESTORED);
+    reset.getSnapshotBuilder().setEndOffset(10);
+    return message;
+  }
+
+  private static TailResponse.Builder snapshotEnd() {
+    return TailResponse.newBuilder().setSnapshotEnd(TailResponse.SnapshotEnd.getDefaultInstance());
   }
 
   private void accept(TailResponse.Builder message) {
