@@ -212,6 +212,7 @@ func (w *Writer) deliver(
 	// A failing partition must not hold up the others.
 	alone := w.lastFailure != nil
 	w.buffer.mutex.Unlock()
+	defer w.buffer.obstacles.clear(w)
 	for failures := 0; ; failures++ {
 		result := w.attemptOnce(sending, f, try, alone)
 		w.leader = result.committed.GetLeaderId()
@@ -241,6 +242,7 @@ func (w *Writer) deliver(
 		w.buffer.mutex.Lock()
 		w.lastFailure = failure
 		w.buffer.mutex.Unlock()
+		w.buffer.obstacles.note(w, w.at, failure)
 		if !client.backOff(ctx, failures, w.describe(failure)) {
 			return nil, interrupted(ctx, failure), indeterminate
 		}

@@ -84,6 +84,8 @@ type buffer struct {
 	client  *Client
 	options ProducerOptions
 	budget  *semaphore.Weighted
+	// Nil unless the buffer belongs to a shard.
+	obstacles *obstacles
 	// Ends when the producer or its client is closed.
 	life context.Context
 	end  context.CancelCauseFunc

@@ -6,15 +6,13 @@ package quorum
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
-	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -22,9 +20,6 @@ const (
 	// The pause between two checks of the topics. Only two failures in a row count, because one node
 	// may lag.
 	topicCheckInterval = 4 * time.Second
-	endCheckFirst      = 100 * time.Millisecond
-	endCheckMax        = time.Second
-	endQueriesMax      = 16
 )
 
 // ConsumeOptions are the options of [Client.Consume].
@@ -38,7 +33,8 @@ type ConsumeOptions struct {
 	// at its earliest record instead of the latest.
 	Start Start
 	// UntilEnd returns once this copy's partitions have reached the ends that they had when the call
-	// began. It waits while a partition has no live owner. Any failure then ends the call.
+	// began. It waits while a partition has no live owner. A partition that fails is not retried.
+	// The others go on, and Consume then returns the first failure, and has logged the later ones.
 	UntilEnd bool
 	// OnError gets each failure that pauses a partition, and [ErrHung] for a handler that outlasts a
 	// revoke by lead.timeout.ms. Both are logged too. It runs on any goroutine, and must not block.
@@ -58,16 +54,25 @@ type Batch struct {
 // group is a topic with cleanup.policy=compact, without key.partitioner, and with at least as many
 // partitions. Its members share the partitions evenly. The options may be nil.
 //
+// A compacted input needs history.ms. The group gets its changes, not its state: a deletion is a
+// record without a value, and a partition without a stored position starts behind its snapshot.
+//
 // The function handle gets the batches of one partition in order, and those of different partitions
 // concurrently. Its success stores the position behind the batch, and nothing else does. So each
 // record is handled at least once, and a crash repeats at most one batch of each partition. A
 // frozen member may finish its batch beside its successor, so effects must be idempotent or check
 // [Batch.Token]. A batch has the records that have arrived, and never waits for more.
 //
-// An error of handle pauses only its partition, as with [LeadOptions.RestartOnError]. After each
-// grant the first batch has one record, and each success doubles the limit. So the retries advance
-// to a bad record, and the error then has the command that skips it. A stored position that the log
-// no longer has also pauses its partition, because Consume never skips a record by itself.
+// After each grant the first batch has one record. The limit doubles with each full batch that
+// takes at most a third of the group's lead.timeout.ms, or twice the time of a single record. A
+// slower batch halves the limit. Behind a backlog, each partition buffers up to about 3 MiB of
+// records beside its running batch.
+//
+// An error of handle pauses only its partition, as with [LeadOptions.RestartOnError], but a stored
+// batch resets the backoff. The retries advance to a bad record, and the error then has the command
+// that skips it. A stored position that the log no longer has also pauses its partition, because
+// Consume never skips a record by itself. Consume logs a warning if a batch outlasts
+// lead.timeout.ms, and while it is blocked, like [Client.Lead].
 //
 // When ctx ends, Consume starts no further batch, hands its partitions over, and returns nil. The
 // context of handle ends only when the partition is lost, so a stop or a rebalance repeats nothing
@@ -79,7 +84,8 @@ func (c *Client) Consume(
 	handle func(context.Context, Batch) error,
 ) error {
 	k := &consumer{client: c, topic: topic, group: group, options: orZero(options), handle: handle,
-		tails: newMultiplexer(c)}
+		tails: newMultiplexer(c), obstacles: newObstacles()}
+	k.tails.obstacles = k.obstacles
 	if failure := k.prepare(ctx); failure != nil {
 		if ctx.Err() != nil {
 			return nil
@@ -93,18 +99,24 @@ func (c *Client) Consume(
 	helpers.Go(func() { k.tails.run(helping) })
 	helpers.Go(func() { k.watchTopics(helping) })
 	if k.options.UntilEnd {
+		k.queryEnds(helping, &helpers)
 		helpers.Go(func() { k.stopAtEnd(helping) })
 	}
 	// Each input has its own Lead group. Two inputs would otherwise split the group's partitions.
-	err := c.LeadWith(k.running, group, &LeadOptions{Group: topic, Member: k.options.Member,
+	err := c.runMember(k.running, group, LeadOptions{Group: topic, Member: k.options.Member,
 		RestartOnError: !k.options.UntilEnd, OnError: k.options.OnError,
 		Table: func(uint32) TableOptions {
 			return TableOptions{Keep: func(key string) bool { return key == topic }}
-		}}, k.work)
+		}}, k.work, k.obstacles)
 	release()
 	helpers.Wait()
 	if failure := k.failure.Load(); failure != nil {
-		return failure
+		err = failure
+	}
+	if first := k.setAsideFailure.Load(); first != nil && err == nil {
+		return first
+	} else if first != nil {
+		k.logFailure(first)
 	}
 	return err
 }
@@ -116,19 +128,24 @@ type consumer struct {
 	options      ConsumeOptions
 	handle       func(context.Context, Batch) error
 	tails        *multiplexer
+	obstacles    *obstacles
 	// The topic's partitions when the call began, and with UntilEnd their ends.
 	firstCount uint32
-	ends       []Position
+	ends       []endQuery
 	// Ends when no further batch may start.
 	running context.Context
 	stop    context.CancelFunc
 
 	// The topic's partitions at the last check.
 	count atomic.Uint32
+	// Whether the topic has cleanup.policy=compact.
+	compacted atomic.Bool
 	// Whether the group gives each partition a standby, and not only one that is about to move.
 	keepsStandbys atomic.Bool
 	// The first failure that has ended the call.
 	failure atomic.Pointer[Error]
+	// With UntilEnd, the first failure of a single partition.
+	setAsideFailure atomic.Pointer[Error]
 	// The running shards, and by partition the Token of the last one that has reached its end.
 	working  atomic.Int64
 	finished sync.Map
@@ -143,6 +160,12 @@ func (k *consumer) fail(failure *Error) {
 	k.stop()
 }
 
+// logFailure makes the text the message, because the default logger would escape its command in an
+// attribute.
+func (k *consumer) logFailure(failure *Error, attributes ...any) {
+	k.client.logger().Error(failure.Error(), attributes...)
+}
+
 func (k *consumer) prepare(ctx context.Context) *Error {
 	if failure := cmp.Or(k.options.check(k.handle != nil),
 		checkText("the topic", k.topic, nameBytesMax),
@@ -154,26 +177,18 @@ func (k *consumer) prepare(ctx context.Context) *Error {
 	}
 	k.options.Member = cmp.Or(k.options.Member, newMemberID())
 	k.options.BatchRecords = cmp.Or(k.options.BatchRecords, defaultBatchRecords)
-	if failure := k.checkTopics(ctx); failure != nil {
-		return failure
-	}
-	if k.firstCount = k.count.Load(); !k.options.UntilEnd {
-		return nil
-	}
-	k.ends = make([]Position, k.firstCount)
-	queries, ctx := errgroup.WithContext(ctx)
-	queries.SetLimit(endQueriesMax)
-	for index := range k.firstCount {
-		queries.Go(func() error {
-			end, failure := k.client.endOf(ctx, partitionName{k.topic, index}, 0, 0)
-			if k.ends[index] = end.Position; failure != nil {
-				return failure
-			}
-			return nil
-		})
-	}
-	failure, _ := errors.AsType[*Error](queries.Wait())
+	failure := k.checkTopics(ctx)
+	k.firstCount = k.count.Load()
 	return failure
+}
+
+// endOf returns the end of a partition of the topic, which must have the id unless that is 0.
+func (k *consumer) endOf(ctx context.Context, index uint32, topicID uint64) (Position, *Error) {
+	at := partitionName{k.topic, index}
+	k.obstacles.note(at, at, errNoLeader)
+	defer k.obstacles.clear(at)
+	end, failure := k.client.endOf(ctx, at, topicID, 0)
+	return end.Position, failure
 }
 
 // checkTopics also notes the number of the topic's partitions.
@@ -182,9 +197,15 @@ func (k *consumer) checkTopics(ctx context.Context) *Error {
 	if failure != nil {
 		return failure
 	}
-	if policy := input.Config["cleanup.policy"]; policy == "compact" || policy == "snapshot" {
-		return invalid("the topic has cleanup.policy=" + policy + ", so it keeps a state and not " +
-			"every record; follow it with a watch, a table or a machine")
+	policy := input.Config["cleanup.policy"]
+	switch history, _ := strconv.ParseInt(input.Config["history.ms"], 10, 64); {
+	case policy == "snapshot":
+		return invalid("the topic has cleanup.policy=snapshot, so it keeps a state and not every " +
+			"record; follow it with a machine")
+	case policy == "compact" && history <= 0:
+		return invalid("the topic has cleanup.policy=compact and no history.ms, so compaction may " +
+			"remove a change before the group has read it; to keep a history, run: " +
+			commandLine("topic alter", "--config=history.ms=7d", k.topic))
 	}
 	group, failure := k.client.describeForKeys(ctx, k.group)
 	if failure != nil && failure.Is(ErrNotFound) {
@@ -199,18 +220,19 @@ func (k *consumer) checkTopics(ctx context.Context) *Error {
 		return invalid("the group's topic has key.partitioner, but each of its partitions needs the " +
 			"same key; " + k.creation("NAME", input))
 	case group.PartitionCount < input.PartitionCount:
-		return invalid(fmt.Sprintf("the topic has %d partitions, but the group has only %d; run: "+
-			"quorumctl topic alter %s --partitions=%[1]d --force",
-			input.PartitionCount, group.PartitionCount, k.group))
+		return invalid(fmt.Sprintf("the topic has %d partitions, but the group has only %d; run: %s",
+			input.PartitionCount, group.PartitionCount, commandLine("topic alter",
+				fmt.Sprintf("--partitions=%d --force", input.PartitionCount), k.group)))
 	}
 	k.count.Store(input.PartitionCount)
+	k.compacted.Store(policy == "compact")
 	k.keepsStandbys.Store(group.Config["lead.standbys"] == "1")
 	return nil
 }
 
 func (*consumer) creation(group string, input *pb.TopicDescription) string {
-	return fmt.Sprintf("to create a group, run: quorumctl topic create %s --partitions=%d "+
-		"--config=cleanup.policy=compact --config=segment.bytes=1MiB", group, input.PartitionCount)
+	return "to create a group, run: " + commandLine("topic create", fmt.Sprintf("--partitions=%d "+
+		"--config=cleanup.policy=compact --config=segment.bytes=1MiB", input.PartitionCount), group)
 }
 
 func (k *consumer) watchTopics(ctx context.Context) {
@@ -228,37 +250,4 @@ func (k *consumer) watchTopics(ctx context.Context) {
 func isOfWholeTopic(failure *Error) bool {
 	return failure.Is(ErrNotFound) && failure.Metadata["partition"] == "" ||
 		failure.Is(ErrAccessDenied) || failure.Is(ErrUnauthenticated)
-}
-
-// stopAtEnd asks the coordinator, because a member cannot tell whether further grants will come.
-func (k *consumer) stopAtEnd(ctx context.Context) {
-	for pause := endCheckFirst; sleep(ctx, pause); {
-		if k.working.Load() > 0 {
-			pause = endCheckFirst
-			continue
-		}
-		owners, err := k.client.Owners(ctx, k.group, k.topic)
-		if failure, failed := errors.AsType[*Error](err); failed && isOfWholeTopic(failure) {
-			k.fail(failure)
-		} else if !failed && k.isAtEnd(owners) {
-			k.stop()
-		}
-		pause = min(2*pause, endCheckMax)
-	}
-}
-
-// isAtEnd is false while a partition may still come to this member, such as that of a killed one.
-func (k *consumer) isAtEnd(owners Owners) bool {
-	own := slices.IndexFunc(owners.Members, func(m Member) bool { return m.ID == k.options.Member })
-	givesUp := func(m Member) bool { return (m.Disconnected || m.Leaving) && len(m.Shards) > 0 }
-	if own < 0 || len(owners.Members[own].Standby) > 0 && !k.keepsStandbys.Load() ||
-		len(owners.Unowned) > 0 || slices.ContainsFunc(owners.Members, givesUp) {
-		return false
-	}
-	for partition, token := range owners.Members[own].Shards {
-		if finished, _ := k.finished.Load(partition); finished != token {
-			return false
-		}
-	}
-	return true
 }

@@ -16,6 +16,7 @@ const consumeBatchBytes = 1 << 20
 var (
 	errAtEnd       = errors.New("the partition has reached its end")
 	errInboxFull   = errors.New("the inbox is full")
+	errSnapshot    = errors.New("the log begins with a snapshot")
 	errNoPositions = errors.New("the log begins with a snapshot whose records have no positions; " +
 		"a restored topic needs nodes of version 0.8.0 or newer")
 )
@@ -34,9 +35,13 @@ type inbox struct {
 	recordsFull int
 	// No record at or above it enters; may be nil.
 	end *Position
+	// Whether a start without a position goes on behind a snapshot. It then calls onSkip, which may
+	// be nil, with the snapshot's end.
+	skipsSnapshot bool
+	onSkip        func(end int64)
 	// Has a value if there may be news.
 	changed chan struct{}
-	// Only the taker uses it.
+	// Only the taker sets it, and only while no feed runs.
 	feed *feed
 
 	mutex   sync.Mutex
@@ -44,23 +49,21 @@ type inbox struct {
 	bytes   int
 	// The part of these that the current message has brought.
 	newRecords, newBytes int
-	// The position before the first record, nil until it is known; and that behind the last one.
+	// The position before the first record, nil until it is known; and where the next feed starts.
 	first *Position
 	last  Position
 	// The end of the feed.
 	ended *Error
 }
 
-func newInbox(tails *multiplexer, at partitionName, batchRecords int) *inbox {
-	return &inbox{tails: tails, at: at, recordsFull: max(batchRecords, defaultBatchRecords),
-		changed: make(chan struct{}, 1)}
+func (in *inbox) open(start Start) {
+	in.first = start.position
+	in.startFeed(start)
 }
 
-// open must not be called while a feed runs.
-func (in *inbox) open(start Start) {
-	if in.ended = nil; in.first == nil {
-		in.first = start.position
-	}
+// startFeed must not be called while a feed runs.
+func (in *inbox) startFeed(start Start) {
+	in.ended = nil
 	c := newTailCursor(start)
 	// A time before the end of restored records starts at the first one, which needs a position too.
 	c.restoredOffsets = c.restoredOffsets || start.time != nil
@@ -91,8 +94,9 @@ func (in *inbox) take(limit int) (entries []Entry, first *Position, _ *Error) {
 	if len(in.entries) == 0 {
 		in.entries = nil
 	}
-	if in.ended != nil && in.ended.cause == errInboxFull && !in.isFull(0, 0) {
-		in.open(From(in.last))
+	if in.ended != nil &&
+		(in.ended.cause == errSnapshot || in.ended.cause == errInboxFull && !in.isFull(0, 0)) {
+		in.startFeed(From(in.last))
 	}
 	if count > 0 {
 		return entries, in.first, nil
@@ -160,10 +164,17 @@ func (in *inbox) caughtUp(position Position) {
 func (in *inbox) reset(reset Reset) error {
 	in.mutex.Lock()
 	defer in.mutex.Unlock()
-	if in.first == nil {
-		return nil
+	switch {
+	case in.first != nil:
+		return missingRecords(reset.explain())
+	case reset.Snapshot && in.skipsSnapshot:
+		in.last = Position{TopicID: in.feed.cursor.next.TopicID, Offset: reset.Offset}
+		if in.onSkip != nil {
+			in.tails.client.logAsync(func() { in.onSkip(reset.Offset) })
+		}
+		return errSnapshot
 	}
-	return missingRecords(reset.explain())
+	return nil
 }
 
 func (*inbox) snapshotData([]byte) error { return errUploaded }

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -71,18 +71,55 @@ func TestAGroupResumesWhereItStopped(t *testing.T) {
 
 	write(1, "f", "poison", "g")
 	_ = run("g", quorum.Start{}, "f")
-	err := run("g", quorum.Start{}, "")
-	skip := regexp.MustCompile(`it is poison; .* quorumctl put g:1 in '(.*)'$`).
-		FindStringSubmatch(fmt.Sprint(err))
-	if skip == nil {
-		t.Fatalf("got %v", err)
-	}
-	must(must(client.Producer(ctx, "g", nil)).Partition(1).Put(ctx, "in", []byte(skip[1])))
+	// The bad record starves no other partition.
+	write(0, "0", "1", "2", "3", "4", "5", "6", "7", "8", "9")
+	skip := run("g", quorum.Start{}, "0123456789")
+	check(follow(t, client, skip))
 	check(run("g", quorum.Start{}, "g"))
+	expect(t, follow(t, client, skip), quorum.ErrConflict)
 
 	check(client.DeleteTopic(ctx, "in"))
 	check(client.CreateTopic(ctx, "in", nil))
-	expect(t, run("g", quorum.Start{}, ""), quorum.ErrTopicReplaced)
+	producer = must(client.Producer(ctx, "in", nil))
+	write(0, "h", "i")
+	gone := run("g", quorum.FromLatest(), "")
+	expect(t, gone, quorum.ErrTopicReplaced)
+	check(follow(t, client, gone))
+	check(run("g", quorum.FromLatest(), "hi"))
+}
+
+// follow does what the `quorumctl put` at the end of an error would do.
+func follow(t *testing.T, client *quorum.Client, advice error) error {
+	words := quorum.WordsOfAdvice(t, fmt.Sprint(advice))
+	group, index, _ := strings.Cut(words[1], ":")
+	kv := client.KVWith(group, &quorum.KVOptions{Partition: new(uint32(must(strconv.Atoi(index))))})
+	stored := []byte(strings.TrimPrefix(words[4], "--if-value="))
+	_, err := kv.Txn(t.Context(), quorum.Txn{
+		Conditions: []quorum.Condition{{Key: words[2], IfValue: stored}},
+		Puts:       []quorum.Put{{Key: words[2], Value: []byte(words[3])}}})
+	return err
+}
+
+func TestAGroupGetsEachChangeOfAKey(t *testing.T) {
+	ctx, client := t.Context(), quorumtest.Start(t).Connect(t)
+	keys := map[string]string{"cleanup.policy": "compact", "history.ms": "86400000"}
+	check(client.CreateTopic(ctx, "in", &quorum.TopicOptions{Config: keys}))
+	check(client.CreateTopic(ctx, "g", &quorum.TopicOptions{Config: compacted}))
+	producer := must(client.Producer(ctx, "in", nil))
+	must(producer.Put(ctx, "k", []byte("a")))
+	must(producer.Put(ctx, "k", []byte("b")))
+	must(producer.Delete(ctx, "k"))
+	var changes []string
+	check(client.Consume(ctx, "in", "g", &quorum.ConsumeOptions{UntilEnd: true},
+		func(_ context.Context, batch quorum.Batch) error {
+			for _, entry := range batch.Entries {
+				changes = append(changes, fmt.Sprintf("%s=%s %t", entry.Key, entry.Value, entry.Value == nil))
+			}
+			return nil
+		}))
+	if got := strings.Join(changes, ", "); got != "k=a false, k=b false, k= true" {
+		t.Errorf("got %s", got)
+	}
 }
 
 func TestConsumeRefusesTopicsThatDoNotFit(t *testing.T) {
@@ -106,7 +143,7 @@ func TestConsumeRefusesTopicsThatDoNotFit(t *testing.T) {
 		{topic: "in", group: "plain", want: "needs cleanup.policy=compact"},
 		{topic: "in", group: "keys", want: "has key.partitioner"},
 		{topic: "in", group: "small", want: "quorumctl topic alter small --partitions=2 --force"},
-		{topic: "small", group: "keys", want: "has cleanup.policy=compact"},
+		{topic: "small", group: "keys", want: "run: quorumctl topic alter small --config=history.ms="},
 		{"in", "g", quorum.ConsumeOptions{BatchRecords: -1}, "BatchRecords"},
 		{"in", "g", quorum.ConsumeOptions{Start: quorum.FromOffset(3)}, "Start"},
 	} {

@@ -6,18 +6,14 @@ package quorum
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
-	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/grpc/codes"
 )
 
-const (
-	leaseCheckInterval = 100 * time.Millisecond
-	lossCheckTimeout   = 10 * time.Second
-)
+const leaseCheckInterval = 100 * time.Millisecond
 
 // consumption is one grant of one partition.
 type consumption struct {
@@ -28,8 +24,9 @@ type consumption struct {
 	reading context.Context
 	// Ends only at a loss.
 	acting context.Context
-	// The position in the group's topic; nil if it has none.
-	stored *Position
+	// The position in the group's topic, nil if it has none; and the value that it was read from.
+	stored      *Position
+	storedBytes []byte
 }
 
 // work is the function of Lead.
@@ -52,12 +49,15 @@ func (k *consumer) work(ctx context.Context, shard *Shard) error {
 		return nil
 	}
 	failure = failure.during("consume " + p.at.String() + " in group " + k.group)
-	if k.options.UntilEnd || isOfWholeTopic(failure) {
+	if isOfWholeTopic(failure) {
 		k.fail(failure)
 		return nil
 	}
-	// The text is the message, because the default logger would escape the command in an attribute.
-	k.client.logger().Error(failure.Error(), "topic", k.topic, "partition", p.at.index)
+	if k.options.UntilEnd {
+		k.setAside(shard, failure)
+		return nil
+	}
+	k.logFailure(failure, "topic", k.topic, "partition", p.at.index)
 	if k.options.OnError != nil {
 		k.options.OnError(p.at.index, failure)
 	}
@@ -75,14 +75,26 @@ func (p *consumption) mayGoOn() bool {
 	return p.running.Err() == nil
 }
 
+func (p *consumption) newInbox() *inbox {
+	return &inbox{tails: p.tails, at: p.at, skipsSnapshot: p.compacted.Load(),
+		recordsFull: max(p.options.BatchRecords, defaultBatchRecords), changed: make(chan struct{}, 1)}
+}
+
 func (p *consumption) run() *Error {
-	in := newInbox(p.tails, p.at, p.options.BatchRecords)
+	in := p.newInbox()
+	in.onSkip = func(end int64) {
+		p.client.logger().Warn("quorum: the group has no position, and starts behind the snapshot, "+
+			"which holds no changes", "partition", p.at.String(), "group", p.group, "offset", end)
+	}
 	if p.options.UntilEnd {
 		if p.at.index >= p.firstCount {
 			p.finished.Store(p.at.index, p.shard.Token())
 			return nil
 		}
-		in.end = &p.ends[p.at.index]
+		var failure *Error
+		if in.end, failure = p.awaitEnd(); in.end == nil || failure != nil {
+			return failure
+		}
 	}
 	for p.at.index >= p.count.Load() {
 		if !sleep(p.reading, time.Second) {
@@ -95,8 +107,14 @@ func (p *consumption) run() *Error {
 	}
 	in.open(start)
 	defer in.close()
-	for limit := 1; p.mayGoOn(); {
-		entries, first, failure := in.take(limit)
+	return p.drain(in)
+}
+
+// drain handles batches until a stop, a failure or the inbox's end.
+func (p *consumption) drain(in *inbox) *Error {
+	limit := &batchLimit{records: 1, recordsMax: p.options.BatchRecords, target: p.shard.timeout / 3}
+	for p.mayGoOn() {
+		entries, first, failure := in.take(limit.records)
 		if p.stored == nil && first != nil {
 			// Without a position, records could expire unnoticed.
 			if failure := p.store(*first); failure != nil {
@@ -105,10 +123,9 @@ func (p *consumption) run() *Error {
 		}
 		switch {
 		case len(entries) > 0 && p.mayGoOn():
-			if failure := p.process(entries); failure != nil {
+			if failure := p.process(entries, limit); failure != nil {
 				return failure
 			}
-			limit += min(limit, p.options.BatchRecords-limit)
 		case failure != nil && failure.cause == errAtEnd:
 			p.finished.Store(p.at.index, p.shard.Token())
 			return nil
@@ -129,13 +146,13 @@ func (p *consumption) load(topicID uint64) (Start, *Error) {
 	} else if !found {
 		return p.options.Start, nil
 	}
+	p.storedBytes = value
 	position, err := parsePosition(value)
 	if err != nil {
-		return Start{}, &Error{Code: codes.FailedPrecondition, Message: fmt.Sprintf(
-			"the stored value %.100q is no position: %v; %s", value, err, p.restartAdvice())}
+		return Start{}, &Error{Code: codes.FailedPrecondition, cause: badPosition{err}}
 	}
 	p.stored = &position
-	end, failure := p.client.endOf(p.reading, p.at, cmp.Or(position.TopicID, topicID), 0)
+	end, failure := p.endOf(p.reading, p.at.index, cmp.Or(position.TopicID, topicID))
 	var why string
 	switch {
 	case failure != nil:
@@ -152,76 +169,46 @@ func (p *consumption) load(topicID uint64) (Start, *Error) {
 	return Start{}, cmp.Or(p.lossBelow(position), &Error{cause: missingRecords(why)})
 }
 
-// lossBelow returns a node's RECORDS_LOST for a position ahead of the log, or else nil.
-func (p *consumption) lossBelow(position Position) *Error {
-	if position.TopicID == 0 || position.LastEpoch == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(p.reading, lossCheckTimeout)
-	defer cancel()
-	_, failure := invoke(ctx, p.client, p.client.log.Read, &pb.ReadRequest{
-		ClusterId: p.client.clusterID, Topic: p.topic, Partition: &p.at.index,
-		Start:   &pb.ReadRequest_Offset{Offset: position.Offset},
-		TopicId: &position.TopicID, LastEpoch: &position.LastEpoch, RestoredOffsets: true,
-		MaxRecords: new(int64(1)), Linearizable: true})
-	if failure == nil || !failure.Is(ErrRecordsLost) {
-		return nil
-	}
-	return failure
-}
-
-func (p *consumption) process(entries []Entry) *Error {
+func (p *consumption) process(entries []Entry, limit *batchLimit) *Error {
 	// The handler may change the slice.
 	first, next := entries[0].Offset, entries[len(entries)-1].Next
-	last := next.Offset - 1
-	err := p.handle(p.acting, Batch{p.at.index, entries, p.shard.Token()})
+	last, began := next.Offset-1, time.Now()
+	err := p.call(entries)
 	switch {
 	case err == nil:
-		return p.store(next)
-	case first == last:
-		err = fmt.Errorf("the handler failed on offset %d: %w; to skip the record, run: "+
-			"quorumctl put %s:%d %s '%s'", first, err, p.group, p.at.index, p.topic, formatPosition(next))
-	default:
+		limit.note(len(entries), time.Since(began))
+		if failure := p.store(next); failure != nil {
+			return failure
+		}
+		p.shard.progressed.Store(true)
+		return nil
+	case first != last:
 		err = fmt.Errorf("the handler failed on offsets %d to %d: %w", first, last, err)
+	case p.running.Err() != nil || errors.Is(err, context.Canceled):
+		// A stop says nothing about the record.
+		err = fmt.Errorf("the handler failed on offset %d: %w", first, err)
+	default:
+		err = fmt.Errorf("the handler failed on offset %d: %w; %s", first, err,
+			p.advise("to skip the record", next))
 	}
 	return &Error{Code: codes.Aborted, cause: err}
 }
 
+func (p *consumption) call(entries []Entry) error {
+	defer time.AfterFunc(p.shard.timeout, func() {
+		p.client.logger().Warn("quorum: a batch is still running after the group's lead.timeout.ms, "+
+			"so a stop or a rebalance may repeat it", "partition", p.at.String(), "group", p.group)
+	}).Stop()
+	return p.handle(p.acting, Batch{p.at.index, entries, p.shard.Token()})
+}
+
 func (p *consumption) store(position Position) *Error {
-	if _, err := p.shard.Put(p.acting, p.topic, formatPosition(position)); err != nil {
+	value := formatPosition(position)
+	if _, err := p.shard.Put(p.acting, p.topic, value); err != nil {
 		failure := *err.(*Error)
 		failure.Message = "cannot store the position in the group's topic: " + failure.Message
 		return &failure
 	}
-	p.stored = &position
+	p.stored, p.storedBytes = &position, value
 	return nil
-}
-
-// explain adds the remedy to a failure to read. It returns nil if the reading was merely stopped.
-func (p *consumption) explain(failure *Error) *Error {
-	missing, isMissing := failure.cause.(missingRecords)
-	if !p.mayGoOn() {
-		return nil
-	}
-	if p.stored == nil || !isMissing && !failure.Is(ErrTopicReplaced) && !failure.Is(ErrRecordsLost) {
-		return failure
-	}
-	gone := *failure
-	gone.cause = fmt.Errorf("the position %s is gone", formatPosition(*p.stored))
-	if isMissing {
-		gone.Code, gone.Message = codes.OutOfRange, string(missing)
-		gone.cause = fmt.Errorf("%w: %w", gone.cause, ErrRecordsGone)
-	}
-	advice := p.restartAdvice()
-	if end, err := strconv.ParseInt(failure.Metadata["restored_end"], 10, 64); err == nil {
-		advice = fmt.Sprintf("to continue at the restored end, run: quorumctl put %s:%d %s '%s'",
-			p.group, p.at.index, p.topic, formatPosition(Position{p.stored.TopicID, end, 0}))
-	}
-	gone.Message += "; " + advice
-	return &gone
-}
-
-func (p *consumption) restartAdvice() string {
-	return fmt.Sprintf("to start again as a new group would, run: quorumctl delete %s:%d %s",
-		p.group, p.at.index, p.topic)
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,13 +21,14 @@ import (
 // groupAdmin knows the topic "in", and a group of two partitions.
 type groupAdmin struct {
 	pb.AdminServiceClient
-	inputCount *atomic.Uint32
+	inputCount  *atomic.Uint32
+	inputConfig map[string]string
 }
 
 func (a groupAdmin) DescribeTopic(
 	_ context.Context, request *pb.DescribeTopicRequest, _ ...grpc.CallOption,
 ) (*pb.DescribeTopicResponse, error) {
-	topic := &pb.TopicDescription{PartitionCount: a.inputCount.Load()}
+	topic := &pb.TopicDescription{PartitionCount: a.inputCount.Load(), Config: a.inputConfig}
 	if request.Name != "in" {
 		topic.PartitionCount, topic.Config = 2, map[string]string{"cleanup.policy": "compact"}
 	}
@@ -49,14 +51,21 @@ type handlerCall struct {
 	Batch
 }
 
-func consumeTest(t *testing.T, options ConsumeOptions, count uint32, test func(*consuming)) {
+// consumeTest calls the preparations before Consume.
+func consumeTest(
+	t *testing.T, options ConsumeOptions, count uint32, test func(*consuming),
+	preparations ...func(*consuming),
+) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &consuming{leading: &leading{stage: newStage(t), result: make(chan error, 1)},
 			handled: make(chan handlerCall, 99), failures: make(chan error, 99)}
 		c.inputCount.Store(count)
 		// The tables then take the member's own commits.
-		c.epoch, c.client.admin = 1, groupAdmin{c.client.admin, &c.inputCount}
+		c.epoch, c.client.admin = 1, groupAdmin{c.client.admin, &c.inputCount, nil}
 		c.client.log = restoredLog{c.client.log}
+		for _, prepare := range preparations {
+			prepare(c)
+		}
 		options.OnError = func(_ uint32, err error) { c.failures <- err }
 		var ctx context.Context
 		ctx, c.cancel = context.WithCancel(t.Context())
@@ -92,6 +101,15 @@ func (c *consuming) grant(stored string) {
 
 func (c *consuming) awaitTail() *pb.TailRequest {
 	c.input = <-c.manys
+	c.tail = added(c.input)[1]
+	return c.tail.Tail
+}
+
+// awaitNextTail is for a tail that replaces another, which may or may not have closed its stream.
+func (c *consuming) awaitNextTail() *pb.TailRequest {
+	if synctest.Wait(); len(c.manys) > 0 {
+		return c.awaitTail()
+	}
 	c.tail = added(c.input)[1]
 	return c.tail.Tail
 }
@@ -194,35 +212,112 @@ func TestTheErrorOfAHandlerNeverEndsTheCall(t *testing.T) {
 }
 
 func TestAPositionThatIsGoneIsNeverOverwritten(t *testing.T) {
+	const expired = "; to continue at the first retained record"
+	const repeats = "to start at the first retained record, which repeats every record"
+	trimmed := []any{progressAt(8, 1), recordAt(9, "k", "v")}
 	for _, bad := range []struct {
 		stored string
 		step   any
 		want   error
+		// What a tail from the earliest record gets, and the advice that follows.
+		earliest      []any
+		advice, first string
 	}{
-		{positionAt(3), trimmedAt(9), ErrRecordsGone},
-		{positionAt(3), snapshotUpTo(9), ErrRecordsGone},
-		{positionAt(3), lost, ErrRecordsLost},
-		{positionAt(3), replaced, ErrTopicReplaced},
-		{positionAt(22), nil, ErrRecordsGone},
-		{"17", nil, nil},
+		{positionAt(3), trimmedAt(8), ErrRecordsGone, trimmed, expired, `"7","offset":"9"`},
+		{positionAt(3), snapshotUpTo(9), ErrRecordsGone,
+			[]any{progressAt(0, 0), snapshotUpTo(9), restoredAt(4, "a")}, expired, `"7","offset":"4"`},
+		{`{"offset": 6}`, snapshotUpTo(9), ErrRecordsGone,
+			[]any{progressAt(0, 0), snapshotUpTo(9), restoredAt(4, "a")}, repeats, `"7","offset":"4"`},
+		{positionAt(3), lost, ErrRecordsLost, trimmed, "; " + repeats, `"7","offset":"9"`},
+		{`{"topicId":"6","offset":"3"}`, replaced, ErrTopicReplaced, trimmed,
+			`"Carry a group over a restore"); otherwise, ` + repeats, `"7","offset":"9"`},
+		{positionAt(22), nil, ErrRecordsGone, trimmed, "; " + repeats, `"7","offset":"9"`},
+		{"17", nil, nil, trimmed, "; " + repeats, `"7","offset":"9"`},
 	} {
 		consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
 			if c.grant(bad.stored); bad.step != nil {
 				c.awaitTail()
 				c.bring(bad.step, recordAt(9, "k", "v"))
 			}
+			expectEqual(c.t, c.awaitNextTail().GetEarliest(), true)
+			c.bring(bad.earliest...)
 			err := <-c.failures
 			if bad.want != nil {
 				expectError(c.t, err, bad.want)
 			}
-			if !strings.HasSuffix(err.Error(), "run: quorumctl delete group:1 in") ||
-				!strings.Contains(err.Error(), bad.stored) {
-				c.t.Errorf("got %v", err)
-			}
+			expectSuffix(c.t, err, bad.advice+`, run: quorumctl put group:1 in '{"topicId":`+bad.first+
+				`}' --if-value='`+bad.stored+"'")
+			expectEqual(c.t, strings.Contains(err.Error(), "is gone"), bad.want != nil)
 			expectEqual(c.t, c.sizes()+c.stored(), "[]")
 			expectEqual(c.t, len(c.result), 0)
 		})
 	}
+}
+
+func expectSuffix(t *testing.T, err error, want string) {
+	t.Helper()
+	if !strings.HasSuffix(fmt.Sprint(err), want) {
+		t.Errorf("got %v, want %s at its end", err, want)
+	}
+}
+
+func TestNoCommandIsSuggestedWithoutTheFirstRetainedRecord(t *testing.T) {
+	consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
+		c.grant("17")
+		c.live(diagnosisTimeout)
+		expectSuffix(c.t, <-c.failures, `; see docs/consume.md, "Start again"`)
+	})
+}
+
+func TestASkipIsSuggestedOnlyIfTheRecordMayBeBad(t *testing.T) {
+	const stored = `{"offset": 3, "topicId": 7}`
+	skip := "EOF; to skip the record, run: quorumctl put group:1 in '" + positionAt(4) +
+		"' --if-value='" + stored + "'"
+	for _, failure := range []struct {
+		err     error
+		stopped bool
+		want    string
+	}{{io.EOF, false, skip}, {io.EOF, true, "EOF"}, {context.Canceled, false, "context canceled"}} {
+		consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
+			c.grant(stored)
+			c.awaitTail()
+			if c.bring(recordsAt(3, 9, 1)); failure.stopped {
+				c.cancel()
+			}
+			(<-c.handled).finish(failure.err)
+			expectSuffix(c.t, <-c.failures, "offset 3: "+failure.want)
+		})
+	}
+}
+
+func ofKeys(c *consuming) {
+	c.client.admin = groupAdmin{c.client.admin, &c.inputCount,
+		map[string]string{"cleanup.policy": "compact", "history.ms": "1"}}
+}
+
+func TestAGroupOnKeysStartsBehindTheSnapshot(t *testing.T) {
+	consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
+		c.grant("")
+		c.awaitTail()
+		// The log is compacted again while the tail is reopened.
+		for _, end := range []int64{5, 9} {
+			c.bring(progressAt(0, 0), snapshotUpTo(end), inSnapshot(4, "state", "x"))
+			request := c.awaitNextTail()
+			expectEqual(c.t, Position{request.GetTopicId(), request.GetOffset(), 0}, Position{7, end, 0})
+		}
+		c.expectWarnings(c.t, "behind the snapshot", 2, "in:1")
+		c.bring(recordAt(9, "k", "v"))
+		expectEqual(c.t, c.sizes(), "[1]")
+		expectEqual(c.t, c.stored(), positionAt(9)+" "+positionAt(10))
+
+		c.bring(snapshotUpTo(15))
+		c.awaitNextTail()
+		c.bring(progressAt(0, 0), snapshotUpTo(15))
+		c.awaitNextTail()
+		c.bring(recordAt(16, "k", "v"))
+		expectSuffix(c.t, <-c.failures, `to continue at the first retained record, run: quorumctl put `+
+			`group:1 in '{"topicId":"7","offset":"16"}' --if-value='`+positionAt(10)+"'")
+	}, ofKeys)
 }
 
 // restoredLog refuses a Read that has all that a node needs to notice a loss.
@@ -250,10 +345,8 @@ func TestAGroupAheadOfABackupIsToldTheRestoredEnd(t *testing.T) {
 			}
 			err := <-c.failures
 			expectError(c.t, err, ErrRecordsLost)
-			if !strings.HasSuffix(err.Error(), "; to continue at the restored end, run: "+
-				`quorumctl put group:1 in '{"topicId":"7","offset":"18"}'`) {
-				c.t.Errorf("got %v", err)
-			}
+			expectSuffix(c.t, err, "; to continue at the restored end, run: quorumctl put group:1 in "+
+				`'{"topicId":"7","offset":"18"}' --if-value='`+positionAt(offset)+"'")
 			expectEqual(c.t, c.sizes()+c.stored(), "[]")
 		})
 	}

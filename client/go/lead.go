@@ -76,6 +76,9 @@ type LeadOptions struct {
 // unless [LeadOptions.RestartOnError] is set. Lead also ends with an error that lasts, such as
 // [ErrMemberReplaced], [ErrNotFound] or [ErrAccessDenied]. It always waits for all calls of work.
 // A panic in work ends the process.
+//
+// A member that is blocked, for example by an outage, a full disk or partitions that stay unowned,
+// logs a warning every 10 s.
 func (c *Client) Lead(
 	ctx context.Context, topic string, work func(context.Context, *Shard) error,
 ) error {
@@ -86,7 +89,13 @@ func (c *Client) Lead(
 func (c *Client) LeadWith(
 	ctx context.Context, topic string, options *LeadOptions, work func(context.Context, *Shard) error,
 ) error {
-	o := orZero(options)
+	return c.runMember(ctx, topic, orZero(options), work, newObstacles())
+}
+
+func (c *Client) runMember(
+	ctx context.Context, topic string, o LeadOptions, work func(context.Context, *Shard) error,
+	obstacles *obstacles,
+) error {
 	var failure *Error
 	o.Producer.Timeout = cmp.Or(o.Producer.Timeout, shardAppendTimeout)
 	o.Producer, failure = o.Producer.complete()
@@ -99,7 +108,7 @@ func (c *Client) LeadWith(
 		return failure.during("lead " + topic)
 	}
 	o.Member = cmp.Or(o.Member, newMemberID())
-	m := newMember(ctx, c, topic, o, work)
+	m := newMember(ctx, c, topic, o, work, obstacles)
 	for {
 		if err := m.run(ctx); err != nil || !m.hung || ctx.Err() != nil {
 			return err

@@ -46,7 +46,10 @@ type member struct {
 	// Has the values of the caller's context, and never ends.
 	values context.Context
 	// The messages of the shards and the tables.
-	events *mailbox[func()]
+	events    *mailbox[func()]
+	obstacles *obstacles
+	// Whether the member had not all partitions of the topic at its last heartbeat.
+	lacksPartitions atomic.Bool
 
 	streams streamGroup[pb.LeadRequest, pb.LeadResponse]
 	// The newest stream. It has ended if broken is set.
@@ -65,6 +68,7 @@ type member struct {
 	worked bool
 
 	topicID           uint64
+	partitions        uint32
 	timeout, interval time.Duration
 	heartbeatAt       time.Time
 	lastHeartbeat     uint64
@@ -93,13 +97,14 @@ type member struct {
 
 func newMember(
 	ctx context.Context, c *Client, topic string, options LeadOptions,
-	work func(context.Context, *Shard) error,
+	work func(context.Context, *Shard) error, obstacles *obstacles,
 ) *member {
 	m := &member{client: c, topic: topic, options: options, work: work, instance: rand.Uint64() | 1,
 		values: context.WithoutCancel(ctx), events: newMailbox[func()](),
 		topicID: options.Producer.TopicID, timeout: leadTimeoutDefault, leased: make(chan struct{}),
 		slots: map[uint32]*slot{}, restartBackoffs: map[uint32]restartBackoff{},
 		tables: newMultiplexer(c), budget: semaphore.NewWeighted(int64(options.Producer.BufferBytes))}
+	m.obstacles, m.tables.obstacles = obstacles, obstacles
 	m.streams.call, m.streams.nodes = c.lead.Lead, c.nodes
 	m.streams.arrivals = make(chan arrival[pb.LeadRequest, pb.LeadResponse])
 	m.leaseEnd.Store(&time.Time{})
@@ -108,7 +113,7 @@ func newMember(
 
 // successor joins again as the same instance, which the coordinator may still remember.
 func (m *member) successor() *member {
-	next := newMember(m.values, m.client, m.topic, m.options, m.work)
+	next := newMember(m.values, m.client, m.topic, m.options, m.work, m.obstacles)
 	next.instance, next.topicID, next.timeout = m.instance, m.topicID, m.timeout
 	next.worked, next.restartBackoffs = m.worked, m.restartBackoffs
 	return next
@@ -131,6 +136,8 @@ func (m *member) run(ctx context.Context) error {
 		})
 		m.tables.run(life)
 	})
+	reading.Go(func() { m.warnWhileBlocked(life) })
+	reading.Go(func() { m.watchUnowned(life) })
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for cancelled := ctx.Done(); m.stopCause == nil; {
@@ -153,6 +160,8 @@ func (m *member) run(ctx context.Context) error {
 		timer.Reset(time.Until(m.act(life, time.Now())))
 	}
 	m.loseAll(m.stopCause)
+	m.obstacles.clear(m)
+	m.lacksPartitions.Store(false)
 	m.shards.Wait()
 	end()
 	m.streams.goroutines.Wait()
@@ -174,6 +183,7 @@ func (m *member) act(life context.Context, now time.Time) time.Time {
 		if !now.Before(m.heartbeatAt) {
 			m.sendHeartbeat(now)
 			m.dropUnused(now)
+			m.lacksPartitions.Store(len(m.claims()) < int(m.partitions))
 		}
 		m.report()
 		next = earlier(next, m.heartbeatAt)
@@ -190,6 +200,9 @@ func (m *member) act(life context.Context, now time.Time) time.Time {
 // node answers probes, but would hold the join while the lease runs out. With no_forward it refuses
 // at once, and only a node that names a leader gets to relay the join.
 func (m *member) join(life context.Context, now time.Time) {
+	if m.broken == nil {
+		m.obstacles.note(m, partitionName{}, errNoCoordinator)
+	}
 	if m.stream != nil && m.broken == nil {
 		m.noForwardUntil = now.Add(m.timeout / 3)
 		late := &Error{Code: codes.Unavailable, Message: "the coordinator is unreachable"}
@@ -232,6 +245,7 @@ func (m *member) isRedirect(failure *Error) bool {
 func (m *member) send(request *pb.LeadRequest) { m.stream.requests.post(request) }
 
 func (m *member) sendHeartbeat(now time.Time) {
+	m.obstacles.note(m, partitionName{}, errNoCoordinator)
 	m.lastHeartbeat++
 	m.stream.expect(0)
 	m.unanswered = append(m.unanswered, heartbeat{m.lastHeartbeat, now})
@@ -306,6 +320,8 @@ func (m *member) fail(failure *Error) {
 		m.joined, m.broken, m.joinAt = false, failure, time.Now()
 	case m.client.retryable(failure) || renewable(failure, m.failures == 0, m.worked):
 		m.client.logRetry(m.describe(failure), m.failures)
+		m.obstacles.note(m, partitionName{}, failure)
+		m.lacksPartitions.Store(false)
 		if m.joined && failure.Reason == "MEMBER_EXPIRED" {
 			// The join of a former stream may have come last. That stream is closed, so the grace runs.
 			m.failures = 0
@@ -331,6 +347,7 @@ func (m *member) onJoined(joined *pb.LeadResponse_Joined) {
 	m.joined, m.former, m.unanswered, m.topicID = true, nil, nil, joined.GetTopicId()
 	m.noForward, m.noForwardUntil = false, time.Time{}
 	m.worked, m.heartbeatAt, m.joinAt = true, now, now.Add(m.timeout/3)
+	m.partitions = joined.PartitionCount
 	m.keepOnly(joined.Claims)
 	if m.leaving {
 		m.sendLeave()
@@ -345,6 +362,7 @@ func (m *member) onAlive(number uint64) {
 	now, end := time.Now(), m.unanswered[i].sent.Add(m.timeout/10*9)
 	m.unanswered, m.failures, m.joinAt = m.unanswered[i+1:], 0, now.Add(m.timeout/3)
 	m.leaseEnd.Store(&end)
+	m.obstacles.clear(m)
 	if !m.hasLease && now.Before(end) {
 		m.hasLease = true
 		close(m.leased)

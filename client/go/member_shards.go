@@ -141,10 +141,10 @@ func (m *member) onGrant(grant *pb.LeadResponse_Grant_Partition) {
 		}
 	}
 	b := newBuffer(m.client, m.options.Producer)
-	b.budget = m.budget
+	b.budget, b.obstacles = m.budget, m.obstacles
 	id := identity{grant.GetProducerId(), grant.GetProducerEpoch(), true}
 	shard := &Shard{writer: newWriter(b, partitionName{m.topic, s.index}, m.topicID, id),
-		table: s.table, token: token, lease: &m.leaseEnd, done: make(chan struct{})}
+		table: s.table, token: token, lease: &m.leaseEnd, timeout: m.timeout, done: make(chan struct{})}
 	shard.life, shard.end = context.WithCancelCause(m.values)
 	shard.writer.onEnd, shard.writer.belongsToShard = shard.end, true
 	if f := s.feed; s.table != nil {
@@ -156,8 +156,7 @@ func (m *member) onGrant(grant *pb.LeadResponse_Grant_Partition) {
 		shard.end(ErrRevoked)
 	}
 	s.shard, s.claimed, s.standby = shard, true, false
-	timeout := m.timeout
-	m.shards.Go(func() { m.supervise(shard, needs, timeout) })
+	m.shards.Go(func() { m.supervise(shard, needs) })
 }
 
 // claimOf returns nil unless the member claims this very grant.

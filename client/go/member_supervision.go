@@ -25,10 +25,13 @@ type restartBackoff struct {
 }
 
 // supervise is the goroutine of a shard.
-func (m *member) supervise(shard *Shard, needs start, timeout time.Duration) {
+func (m *member) supervise(shard *Shard, needs start) {
 	// The error stays if the function calls runtime.Goexit, as testing.T.Fatal does.
 	err := errGoexit
 	defer func() {
+		if shard.progressed.Load() {
+			m.events.post(func() { delete(m.restartBackoffs, shard.Partition()) })
+		}
 		if err != nil {
 			shard.end(err)
 			m.events.post(func() { m.onFailure(shard.Partition(), err) })
@@ -45,7 +48,7 @@ func (m *member) supervise(shard *Shard, needs start, timeout time.Duration) {
 		running, returned := context.WithCancel(context.Background())
 		defer returned()
 		defer context.AfterFunc(ctx, func() {
-			if sleep(running, timeout) {
+			if sleep(running, shard.timeout) {
 				m.alert(shard.Partition(), "quorum: a shard hangs", ErrHung)
 				m.events.post(func() { m.onHang(shard.Partition()) })
 			}

@@ -68,6 +68,8 @@ type lane struct {
 type multiplexer struct {
 	client *Client
 	tasks  *mailbox[func()]
+	// Nil unless the multiplexer belongs to a member.
+	obstacles *obstacles
 
 	streams      streamGroup[pb.TailManyRequest, pb.TailManyResponse]
 	first, spare lane
@@ -177,6 +179,7 @@ func (m *multiplexer) end(f *feed, failure *Error) {
 		f.detach()
 		f.lane = nil
 		delete(m.waiting, f)
+		m.obstacles.clear(f)
 		f.onEnd(failure)
 	}
 }
@@ -291,9 +294,12 @@ func (m *multiplexer) arrive(a arrival[pb.TailManyRequest, pb.TailManyResponse])
 }
 
 func (m *multiplexer) accept(f *feed, message *pb.TailResponse) {
-	stalled := message.GetProgress().GetStalled() != nil
-	if !stalled {
+	stall := message.GetProgress().GetStalled()
+	if stall == nil {
 		f.heard, f.failures = true, 0
+		m.obstacles.clear(f)
+	} else {
+		m.obstacles.note(f, f.at, &Error{Reason: stall.Reason, Message: stall.Metadata["stalled"]})
 	}
 	if isBehind(message) {
 		f.lane.behind[f.id] = true
@@ -311,7 +317,7 @@ func (m *multiplexer) accept(f *feed, message *pb.TailResponse) {
 	if f.cursor.next.Offset >= f.minOffset {
 		f.minOffset = 0
 	}
-	if f.onCurrent != nil && message.GetProgress().GetCaughtUp() && !stalled {
+	if f.onCurrent != nil && message.GetProgress().GetCaughtUp() && stall == nil {
 		f.onCurrent()
 	}
 }
@@ -354,6 +360,7 @@ func (m *multiplexer) retry(f *feed, failure *Error) bool {
 		// The recovered log may be too short for it.
 		f.minOffset = 0
 	}
+	m.obstacles.note(f, f.at, failure)
 	m.schedule(f, backoffAfter(f.failures, failure))
 	f.failures++
 	return true

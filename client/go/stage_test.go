@@ -3,7 +3,9 @@ package quorum
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -104,6 +106,10 @@ type stage struct {
 	// The leader epoch of all commits.
 	epoch int64
 	watch func(*pb.WatchOwnersRequest, pb.LeadService_WatchOwnersServer) error
+	// The answer of DescribeOwners.
+	owners atomic.Pointer[pb.Owners]
+	// The lines of the client's log.
+	logs seen
 }
 
 type stageNode struct {
@@ -151,6 +157,7 @@ func newStage(t *testing.T) *stage {
 		nodes.serve(t, name, server)
 	}
 	s.client = must(Connect(patience(t), "first:1,second:1",
+		WithLogger(slog.New(slog.NewTextHandler(&s.logs, nil))),
 		grpc.WithContextDialer(func(ctx context.Context, name string) (net.Conn, error) {
 			return nodes[name].DialContext(ctx)
 		})))

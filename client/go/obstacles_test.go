@@ -1,0 +1,122 @@
+package quorum
+
+// The warnings of a blocked member.
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/codes"
+)
+
+// Write takes one line of a log.
+func (s *seen) Write(line []byte) (int, error) {
+	s.add(string(line))
+	return len(line), nil
+}
+
+func (n stageNode) DescribeOwners(
+	context.Context, *pb.DescribeOwnersRequest,
+) (*pb.DescribeOwnersResponse, error) {
+	return &pb.DescribeOwnersResponse{Owners: n.owners.Load()}, nil
+}
+
+// expectWarnings checks the warnings with the word since its last call. Each must have all texts.
+func (s *stage) expectWarnings(t *testing.T, word string, count int, texts ...string) {
+	t.Helper()
+	lines := s.logs.take()
+	for _, line := range lines {
+		if !strings.Contains(line, word) {
+			continue
+		}
+		count--
+		for _, text := range append(texts, "level="+slog.LevelWarn.String()) {
+			if !strings.Contains(line, text) {
+				t.Errorf("%s lacks %s", line, text)
+			}
+		}
+	}
+	if count != 0 {
+		t.Errorf("%d warnings are missing in %q", count, lines)
+	}
+}
+
+// expectBlocked checks the first warning, their rate, and their end after the repair.
+func (l *leading) expectBlocked(repair func(), texts ...string) {
+	l.t.Helper()
+	l.live(4 * time.Second)
+	l.expectWarnings(l.t, "blocked", 0)
+	l.live(10 * time.Second)
+	l.expectWarnings(l.t, "blocked", 1, texts...)
+	l.live(30 * time.Second)
+	l.expectWarnings(l.t, "blocked", 3, texts...)
+	repair()
+	l.live(unownedCheckInterval)
+	l.logs.take()
+	l.live(time.Minute)
+	l.expectWarnings(l.t, "blocked", 0)
+}
+
+func TestAMemberWithoutACoordinatorWarns(t *testing.T) {
+	ownerTest(t, func(t *testing.T, l *leading, _ call) {
+		l.live(time.Minute)
+		l.expectWarnings(t, "blocked", 0)
+		time.Sleep(15 * time.Second)
+		l.expectWarnings(t, "blocked", 1, "coordinator")
+		time.Sleep(30 * time.Second)
+		l.expectWarnings(t, "blocked", 3, "coordinator")
+	})
+}
+
+func TestAMemberWithAFullDiskWarns(t *testing.T) {
+	ownerTest(t, func(t *testing.T, l *leading, c call) {
+		room := make(chan struct{})
+		l.verdict = func() error {
+			select {
+			case <-room:
+				return nil
+			default:
+				return refusal(codes.ResourceExhausted, "STORAGE_FULL")
+			}
+		}
+		c.putAside(c.ctx)
+		l.expectBlocked(func() { close(room) }, "t:1", "STORAGE_FULL")
+	})
+}
+
+func TestAMemberWarnsOfPartitionsThatStayUnowned(t *testing.T) {
+	leadTest(t, nil, func(t *testing.T, l *leading) {
+		l.say(`joined {` + joined + ` partition_count: 3}`)
+		// Partitions that move are unowned for a moment.
+		for index := range uint32(6) {
+			l.owners.Store(&pb.Owners{Unowned: []uint32{index % 3}})
+			l.live(unownedCheckInterval)
+		}
+		l.owners.Store(nil)
+		l.live(time.Minute)
+		l.expectWarnings(t, "blocked", 0)
+		l.owners.Store(&pb.Owners{Unowned: []uint32{2}})
+		l.expectBlocked(func() { l.owners.Store(nil) }, "t:2", "unowned")
+	})
+}
+
+func TestAConsumerOfALeaderlessPartitionWarns(t *testing.T) {
+	consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
+		c.grant(positionAt(3))
+		c.awaitTail()
+		stalled := progressAt(3, 1)
+		stalled.GetProgress().Stalled = &errdetails.ErrorInfo{Reason: "LEADER_NOT_AVAILABLE"}
+		c.bring(stalled)
+		c.live(8 * time.Second)
+		c.expectWarnings(c.t, "blocked", 1, "in:1", "LEADER_NOT_AVAILABLE")
+		c.bring(progressAt(3, 1))
+		c.live(9 * time.Second)
+		c.expectWarnings(c.t, "blocked", 0)
+		expectEqual(c.t, len(c.failures), 0)
+	})
+}
