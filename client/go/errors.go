@@ -197,14 +197,26 @@ func (e *Error) number(key string) int64 {
 	return number
 }
 
-// retryable reports whether a call that may arrive twice should be repeated.
+// retryable reports whether a call that may arrive twice should be repeated. The code counts only
+// if no node has answered, so a reason that this library does not know is final.
 func (e *Error) retryable() bool {
-	if e.Reason == otherCluster {
+	switch e.Reason {
+	case "":
+		return IsRetryable(e) || e.mayBeReset()
+	case otherCluster:
 		// Only a node names its cluster. The pool's own refusal means that no other node is left.
 		return e.Metadata["cluster_id"] != ""
+	case "NOT_LEADER", "LEADER_NOT_AVAILABLE", "SHUTTING_DOWN", "REPLICA_BEHIND", "STORAGE_FAILED",
+		"WRONG_PORT", "MEMBER_EXPIRED", "CREDENTIAL_EXPIRED", "THROTTLED", "STORAGE_FULL",
+		"COMMIT_UNKNOWN", "REQUEST_TIMED_OUT", "INTERNAL":
+		return true
 	}
-	// A proxy or a node that dies may reset a stream, which gRPC reports with these codes.
-	return IsRetryable(e) || e.Code == codes.Canceled || e.Code == codes.Internal ||
+	return false
+}
+
+// mayBeReset knows the codes with which gRPC reports a stream that a proxy or a dying node resets.
+func (e *Error) mayBeReset() bool {
+	return e.Code == codes.Canceled || e.Code == codes.Internal ||
 		e.Code == codes.Unknown && e.Reason == ""
 }
 

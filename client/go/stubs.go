@@ -50,7 +50,8 @@ func retryableForStubs(err error) bool {
 		return false
 	}
 	// A connection of Dial does not leave a node of another cluster.
-	return Reason(err) != otherCluster && errorOf(failure).retryable()
+	e := errorOf(failure)
+	return e.Reason != otherCluster && (IsRetryable(e) || e.mayBeReset())
 }
 
 // Reason returns the reason why a node refused a call, such as "PRODUCER_FENCED". docs/errors.md

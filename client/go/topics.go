@@ -172,7 +172,7 @@ func change[Request, Answer any](
 		}
 		failure := errorOf(status.Convert(err))
 		switch failure.Reason {
-		case "", "REQUEST_TIMED_OUT", "INTERNAL":
+		case "", "COMMIT_UNKNOWN", "REQUEST_TIMED_OUT", "INTERNAL":
 			if node.Addr != nil {
 				return nil, failure.with(ErrUnknown), false
 			}

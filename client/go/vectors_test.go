@@ -8,12 +8,17 @@ import (
 	"log/slog"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
 )
 
 // vectors returns the columns of each row.
@@ -70,4 +75,65 @@ func TestProducersAndGetsFollowThePrefixPartitioner(t *testing.T) {
 			expectEqual(t, must(producer.Put(ctx, "", nil)).Partition, PartitionOfKey(nil, partitions))
 		})
 	}
+}
+
+// verdictOn returns what a call does if a node fails its first attempt.
+func verdictOn(t *testing.T, failure error, call func(*Client) error) string {
+	var attempts atomic.Int32
+	server := grpc.NewServer(grpc.UnaryInterceptor(func(
+		ctx context.Context, request any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler,
+	) (any, error) {
+		switch request.(type) {
+		case *pb.DeleteTopicRequest, *pb.InitProducerRequest:
+			if attempts.Add(1) == 1 {
+				return nil, failure
+			}
+			return nil, denied
+		}
+		return handler(ctx, request)
+	}))
+	pb.RegisterLogServiceServer(server, &scriptedLog{})
+	pb.RegisterAdminServiceServer(server, scriptedAdmin{})
+	healthpb.RegisterHealthServer(server, healthOf(healthpb.HealthCheckResponse_SERVING))
+	err := call(network{}.serve(t, "first:1", server).connect(t))
+	if attempts.Load() == 1 {
+		expectEqual(t, Reason(err), Reason(failure))
+		return "fail"
+	}
+	return "retry"
+}
+
+func TestTheRetryVerdicts(t *testing.T) {
+	listed := map[string]bool{"UNSPECIFIED": true}
+	for _, row := range vectors(t, "retry_verdicts.txt") {
+		var code codes.Code
+		must(0, code.UnmarshalJSON([]byte(strconv.Quote(row[1]))))
+		failure := nodeError(code, row[0])
+		if listed[row[0]] = true; row[0] == "-" {
+			failure = status.Error(code, "scripted")
+		}
+		if row[2] == "own" {
+			continue
+		}
+		t.Run(row[0]+" "+row[1], timeless(func(t *testing.T) {
+			expectEqual(t, verdictOn(t, failure, func(c *Client) error {
+				// A read would also get the retries of gRPC's service config.
+				_, err := c.Producer(t.Context(), "t", nil)
+				return err
+			}), row[2])
+			expectEqual(t, verdictOn(t, failure, func(c *Client) error {
+				return c.DeleteTopic(t.Context(), "t")
+			}), row[3])
+		}))
+	}
+	for name := range pb.ErrorReason_value {
+		if !listed[strings.TrimPrefix(name, "ERROR_REASON_")] {
+			t.Errorf("tests/vectors/retry_verdicts.txt has no row for %s", name)
+		}
+	}
+}
+
+func TestTheHelpersForStubsDecideByTheCode(t *testing.T) {
+	newer := nodeError(codes.Unavailable, "NEWER_REASON")
+	expectEqual(t, IsRetryable(newer) && retryableForStubs(newer), true)
 }
