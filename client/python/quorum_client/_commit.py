@@ -54,6 +54,7 @@ class _Topic:
     def last_write(self, txn: TxnRequest) -> tuple[int, int]:
         partition = txn.partition
         if not txn.HasField("partition") and self.partitions > 1:
+            # With key.partitioner=prefix, this is another partition, and the node ignores the hint.
             partition = partition_of_key((txn.puts or txn.deletes)[0].binary_key, self.partitions)
         return self.written.get(partition, (0, 0))
 

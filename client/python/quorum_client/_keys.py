@@ -8,18 +8,9 @@ from ._attempts import Attempts, Kind
 from ._errors import RefusedError
 from ._link import DESCRIBE_TOPIC, GET
 from ._nodes import Nodes
-from ._partitioner import partition_of_key
+from ._partitioner import Partitioner, note_hashed
 from ._v1 import admin_pb2, log_pb2
-from ._values import (
-    Data,
-    KeyState,
-    Position,
-    check_flag,
-    check_partition,
-    check_text,
-    note_hashed,
-    to_bytes,
-)
+from ._values import Data, KeyState, Position, check_flag, check_partition, check_text, to_bytes
 
 
 async def get(
@@ -31,7 +22,7 @@ async def get(
         stale_ok=check_flag("stale_ok", stale_ok),
     )
     deadline = time.monotonic() + timeout
-    partitions = None
+    partitioner = None
     if partition is None:
         described = await nodes.call(
             DESCRIBE_TOPIC,
@@ -39,8 +30,8 @@ async def get(
             Attempts(Kind.READ, timeout, deadline),
             lambda answer: answer.topic,
         )
-        partitions = described.partition_count
-        partition = partition_of_key(request.binary_key, partitions)
+        partitioner = Partitioner.of(described.partition_count, described.config)
+        partition = partitioner.partition_of(request.binary_key)
         # The number of partitions is valid only for this id.
         request.topic_id = described.topic_id
     request.partition = check_partition(partition)
@@ -52,8 +43,8 @@ async def get(
             raise
         text = "get needs nodes of 0.4.0 or later; upgrade them, or use a table"
         raise RefusedError(text, error.code) from None
-    if partitions is not None:
-        note_hashed(state, partitions)
+    if partitioner is not None:
+        note_hashed(state, partitioner)
     return state
 
 

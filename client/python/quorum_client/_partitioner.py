@@ -1,8 +1,11 @@
 """The partition of a key, as Kafka and all clients of Quorum choose it."""
 
 import struct
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Self
 
-from ._values import Data, check_int, to_bytes
+from ._values import Data, KeyState, check_int, to_bytes
 
 _SEED = 0x9747B28C
 _FACTOR = 0x5BD1E995
@@ -23,7 +26,40 @@ def murmur2(data: bytes) -> int:
 
 
 def partition_of_key(key: Data, partitions: int) -> int:
-    """Returns the partition to which a producer sends a key, in a topic with so many partitions."""
+    """Returns the partition to which a producer sends a key, in a topic with so many partitions.
+
+    For a topic with key.partitioner=prefix, pass only the key's first component, such as a tenant.
+    """
     check_int("partitions", partitions, 1, _MASK)
     # Kafka drops the sign bit. The absolute value would give other partitions.
     return (murmur2(to_bytes("key", key)) & 0x7FFFFFFF) % partitions
+
+
+def first_component(key: bytes) -> bytes:
+    """The key up to, but without, the first / after its first byte."""
+    end = key.find(b"/", 1)
+    return key if end < 0 else key[:end]
+
+
+@dataclass(frozen=True, slots=True)
+class Partitioner:
+    """The rule by which one topic places its keys."""
+
+    count: int
+    by_prefix: bool
+
+    @classmethod
+    def of(cls, count: int, config: Mapping[str, str]) -> Self:
+        return cls(count, config.get("key.partitioner") == "prefix")
+
+    def partition_of(self, key: bytes) -> int:
+        return partition_of_key(first_component(key) if self.by_prefix else key, self.count)
+
+
+def note_hashed(state: KeyState, partitioner: Partitioner) -> None:
+    object.__setattr__(state, "_partitioner", partitioner)
+
+
+def hashed_by(state: KeyState) -> Partitioner | None:
+    """Returns None if the caller has named the partition, or has made the state."""
+    return getattr(state, "_partitioner", None)

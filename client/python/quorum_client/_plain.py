@@ -158,7 +158,8 @@ class Client:
 
         Args:
             partition: Needed only if the topic has several and no key.partitioner, or to list or
-                watch a topic of more than 256.
+                watch a topic of more than 256. With key.partitioner=prefix, a prefix that includes
+                the / behind its first component needs none.
         """
         return KV(self._core.kv(topic, partition), self._thread)
 

@@ -47,7 +47,9 @@ class Producer:
 
         Args:
             value: None is a tombstone, which deletes the key.
-            partition: None: that of the key. Records without a key go to the partitions in turn.
+            partition: None: that of the key, or with key.partitioner=prefix that of its first
+                component. Records without a key stay with one partition for 16 KiB, and then go to
+                the next one.
             expected_offset: Append only if the log reaches this offset, and has no record at or
                 above it. Otherwise the reason is OFFSET_MISMATCH.
 

@@ -19,7 +19,7 @@ from ._gatherer import Gatherer
 from ._lane import Granted, Lane, Shared
 from ._link import DESCRIBE_TOPIC
 from ._nodes import Nodes
-from ._partitioner import partition_of_key
+from ._partitioner import Partitioner, hashed_by
 from ._unheard import Unheard
 from ._v1 import admin_pb2, record_pb2
 from ._values import (
@@ -33,7 +33,6 @@ from ._values import (
     check_text,
     check_timeout,
     check_type,
-    hashed_among,
     items_of,
     naming,
     to_bytes,
@@ -103,17 +102,18 @@ def _memory_of(append: Append) -> int:
 class _Partitions:
     """Chooses the partitions of one topic."""
 
-    def __init__(self, count: int) -> None:
-        self.count = count
+    def __init__(self, partitioner: Partitioner) -> None:
+        self._partitioner = partitioner
+        self.count = partitioner.count
         self.has_hashed = False
         self.warned = False
-        self._turn = random.randrange(count)
+        self._turn = random.randrange(self.count)
         self._turn_bytes = 0
 
     def choose(self, append: Append) -> int:
         if append.records[0].HasField("key"):
             self.has_hashed = True
-            return partition_of_key(append.records[0].key, self.count)
+            return self._partitioner.partition_of(append.records[0].key)
         if self._turn_bytes >= _TURN_BYTES:
             self._turn, self._turn_bytes = (self._turn + 1) % self.count, 0
         self._turn_bytes += append.size
@@ -211,10 +211,10 @@ class ProducerCore:
 
     def _warn_if_misplaced(self, state: KeyState, also: Sequence[record_pb2.Record]) -> None:
         """This is no error, because a table or a get with a partition finds such a key."""
-        if self._warned_of_misplaced or (count := hashed_among(state)) is None:
+        if self._warned_of_misplaced or (partitioner := hashed_by(state)) is None:
             return
         for number, record in enumerate(also):
-            if (home := partition_of_key(record.key, count)) != state.partition:
+            if (home := partitioner.partition_of(record.key)) != state.partition:
                 self._warned_of_misplaced = True
                 _LOG.warning(
                     "the key of also[%d] hashes to partition %d, but the batch goes to %s:%d; "
@@ -225,7 +225,8 @@ class ProducerCore:
 
     def warn_if_grown(self, state: KeyState) -> None:
         """The producer keeps its partition count, because the order of a key depends on it."""
-        known, count = self._partitions.get(state.topic), hashed_among(state) or 0
+        known, partitioner = self._partitions.get(state.topic), hashed_by(state)
+        count = 0 if partitioner is None else partitioner.count
         if known is None or not known.has_hashed or known.warned or count <= known.count:
             return
         if state.position.topic_id == self._shared.topic_ids[state.topic]:
@@ -326,8 +327,9 @@ class ProducerCore:
         )
         # The number of partitions is valid only for this id.
         self._shared.topic_ids.setdefault(append.topic, topic.topic_id)
+        partitioner = Partitioner.of(topic.partition_count, topic.config)
         with self._lock:
-            self._partitions[append.topic] = _Partitions(topic.partition_count)
+            self._partitions[append.topic] = _Partitions(partitioner)
 
     def _distribute(self) -> None:
         with self._lock:

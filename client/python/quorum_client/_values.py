@@ -79,10 +79,10 @@ class Position:
 
 
 class _Hashed:
-    """Remembers the partition count with which a get has hashed its key. A field would change the
+    """Remembers the partitioner with which a get has hashed its key. A field would change the
     constructor and the equality of KeyState."""
 
-    __slots__ = ("_partitions",)
+    __slots__ = ("_partitioner",)
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,15 +162,6 @@ Event: TypeAlias = Record | Reset | SnapshotPiece | SnapshotEnd
 Start: TypeAlias = Literal["earliest", "latest"] | int | datetime | Position
 OnChange: TypeAlias = Callable[[bytes, bytes | None], object]
 OnError: TypeAlias = Callable[[int, BaseException], object]
-
-
-def note_hashed(state: KeyState, partitions: int) -> None:
-    object.__setattr__(state, "_partitions", partitions)
-
-
-def hashed_among(state: KeyState) -> int | None:
-    """Returns None if the caller has named the partition, or has made the state."""
-    return getattr(state, "_partitions", None)
 
 
 def to_bytes(name: str, data: Data) -> bytes:

@@ -2,13 +2,15 @@
 
 import asyncio
 import dataclasses
+from urllib.parse import unquote_to_bytes
 
 import case_report
 import quorum_client as quorum
 from quorum_client import ConflictError, KeyState, NewRecord, Position, RefusedError, aio
+from quorum_client._partitioner import first_component
 from scripted_node import fail, refuse
 from scripted_test import Scripted
-from support import WAIT
+from support import WAIT, vectors
 
 STATE = KeyState("t", 1, b"k", None, Position(5, 3, 7))
 MISMATCH = refuse("OFFSET_MISMATCH", "ABORTED", log_end="9")
@@ -52,6 +54,35 @@ class GetTest(Scripted):
             client.get("t", "j")
         self.assertEqual(len(logs.output), 1)
         self.assertIn("t has grown from 3 to 5 partitions; reopen its producer", logs.output[0])
+
+
+class PrefixTest(Scripted):
+    def setUp(self) -> None:
+        super().setUp()
+        self.node.partition_count = 64
+        self.node.configs = {"t": {"key.partitioner": "prefix"},
+                             "whole": {"key.partitioner": "murmur2"}}
+
+    def test_producers_and_gets_follow_the_shared_vectors(self) -> None:
+        for column, count in enumerate((64, 1000)):
+            self.node.partition_count = count
+            producer = (client := self.connect()).producer()
+            for key, component, *partitions in vectors("prefix_partitioner.txt"):
+                key, wanted = unquote_to_bytes(key), int(partitions[column])
+                self.assertEqual(first_component(key), unquote_to_bytes(component))
+                self.assertEqual(producer.append("t", "v", key=key).partition, wanted, key)
+                self.assertEqual(client.get("t", key).partition, wanted, key)
+                self.assertEqual(client.get("whole", key).partition,
+                                 quorum.partition_of_key(key, count))
+
+    def test_only_a_key_of_another_tenant_is_misplaced(self) -> None:
+        producer = (client := self.connect()).producer()
+        state = client.get("t", "acme/db1")
+        with self.assertNoLogs("quorum_client", "WARNING"):
+            producer.compare_and_set(state, "v", also=[NewRecord("v", "acme/db1/status")])
+        with self.assertLogs("quorum_client", "WARNING") as logs:
+            producer.compare_and_set(state, "v", also=[NewRecord("v", "acme2/db1")])
+        self.assertIn("hashes to partition 16", logs.output[0])
 
 
 class CompareAndSetTest(Scripted):

@@ -16,6 +16,14 @@ def quorumd() -> str:
     return os.environ["QUORUMD"]
 
 
+def vectors(name: str) -> list[list[str]]:
+    """The rows of a file that the tests of all libraries share."""
+    lines = (ROOT / "tests/vectors" / name).read_text().splitlines()
+    rows = [line.split() for line in lines if line and not line.startswith("#")]
+    assert rows, f"{name} has no rows"
+    return rows
+
+
 def until(what: str, condition: Callable[[], Any]) -> None:
     deadline = time.monotonic() + WAIT
     while not condition():
