@@ -86,7 +86,7 @@ def correct_outcome(
     elif error.reason == "OFFSET_MISMATCH" and expected_offset is not None:
         # A committed record refuses every attempt that may still arrive. It is not of this batch,
         # because the log looks for duplicates first. A log that is too short proves nothing.
-        if _number(error, "log_end") > expected_offset:
+        if number_of(error, "log_end") > expected_offset:
             return refused(error)
     return error
 
@@ -94,10 +94,10 @@ def correct_outcome(
 def _is_forgotten(error: QuorumError, sequence: int) -> bool:
     """Whether the log holds records with these numbers, in a batch that it no longer remembers."""
     is_out_of_order = error.reason == "OUT_OF_ORDER_SEQUENCE"
-    return is_out_of_order and _number(error, "expected_sequence") > sequence
+    return is_out_of_order and number_of(error, "expected_sequence") > sequence
 
 
-def _number(error: QuorumError, key: str) -> int:
+def number_of(error: QuorumError, key: str) -> int:
     text = error.metadata.get(key, "")
     return int(text) if text.isdecimal() else 0
 

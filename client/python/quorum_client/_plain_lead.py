@@ -37,8 +37,31 @@ class Shard(ShardBase):
 
     def put(self, key: Data, value: Data | None, *, headers: Headers = ()) -> Committed:
         """Appends a record. The value None deletes the key. When this returns, the table has the
-        record, or all later appends are refused."""
+        record, or all later appends are refused.
+
+        This overwrites what other writers, such as `KV`, have stored since you read the key. Use
+        `compare_and_set` for a key that others write too."""
         return self.append_all([NewRecord(value, key, headers)])
+
+    def compare_and_set(
+        self, key: Data, old: Data | None, value: Data | None, *, also: Iterable[NewRecord] = ()
+    ) -> Committed:
+        """Like `put`, but only if the key has the value `old`. It needs the shard's table.
+
+        A value that has changed and changed back passes. The table lacks a `send` until its commit,
+        so flush before you compare with a value that you have sent.
+
+        Args:
+            old: The value from `table.get`. None: the key must be absent.
+            value: None deletes the key.
+            also: Further records for the same batch. Each needs a key, and has no condition.
+
+        Raises:
+            ConflictError: The key has another value, which the table shows. Nothing was written,
+                and the shard goes on.
+        """
+        work = self._core.compare_and_set(key, old, value, list(also), ends_by_cancel=False)
+        return self._thread.run(work)
 
     def append_all(self, records: Iterable[NewRecord]) -> Committed:
         """Like `put`, for several records. The log gets all of them in a row, or none."""

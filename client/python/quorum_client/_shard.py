@@ -4,6 +4,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import copy
+import math
 import threading
 import time
 from collections.abc import AsyncGenerator, Callable, Iterable
@@ -13,16 +14,20 @@ from typing import Any
 import grpc
 
 from ._append import Append
-from ._errors import FencedError, QuorumError
+from ._errors import ConflictError, FencedError, QuorumError, RefusedError
+from ._lane import number_of
 from ._link import Overdue
 from ._producer import ProducerCore
 from ._replica import Replica
 from ._rows import TableView
 from ._v1 import lead_pb2
-from ._values import Committed, NewRecord
+from ._values import Committed, Data, KeyState, NewRecord, to_bytes
 
 # A shard is given up if its table does not show a committed append within this time.
 _TABLE_LAG_SECONDS = 30.0
+# The pauses of a compare-and-set whose refusal names no offset for which the table could wait.
+_PAUSE_SECONDS_FIRST = 0.005
+_PAUSE_SECONDS_MAX = 0.5
 
 
 @dataclass
@@ -141,12 +146,61 @@ class ShardCore:
         certainly not in the log. Otherwise the shard is lost, so that nothing is decided twice.
 
         `ends_by_cancel`: a revoke cancels the caller."""
-        if self.lost.is_set():
-            # Delivers the cancellation to a function that would repeat this call in a tight loop.
-            await asyncio.sleep(0)
         future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
         partition = self.grant.partition
         append = self.producer.prepare(self.topic, partition, records, None, future, awaited=True)
+        return await self._commit(append, future, ends_by_cancel)
+
+    async def compare_and_set(
+        self,
+        key: Data,
+        old: Data | None,
+        value: Data | None,
+        also: list[NewRecord],
+        ends_by_cancel: bool,
+    ) -> Committed:
+        """The table compares the value, and the leader checks that the key has no record behind the
+        table's position. That check may fail spuriously, so only the table reports a conflict."""
+        rows, key = self.table_rows().rows(), to_bytes("key", key)
+        old = None if old is None else to_bytes("old", old)
+        deadline, pause = math.inf, _PAUSE_SECONDS_FIRST
+        while True:
+            # Only this event loop changes the rows, so the value belongs to the position.
+            state = KeyState(self.topic, self.grant.partition, key, rows.get(key), rows.position)
+            future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
+            append = self.producer.prepare_update(state, value, also, future)
+            append.deadline = deadline = min(deadline, append.deadline)
+            # The table of a lost shard proves nothing, and its producer refuses the append.
+            if state.value != old and not self.lost.is_set():
+                # Lets the table move on for a function that would repeat this call in a tight loop.
+                await asyncio.sleep(0)
+                text = f"the key {key!r} of {self.topic}:{state.partition} has another value now"
+                raise ConflictError(text, grpc.StatusCode.ABORTED, "OFFSET_MISMATCH")
+            try:
+                return await self._commit(append, future, ends_by_cancel)
+            except ConflictError as refusal:
+                # The lane gives this error only if no attempt can commit.
+                log_end = number_of(refusal, "log_end")
+            if log_end > state.position.offset:
+                await self._catch_up(log_end, deadline)
+            else:
+                await asyncio.sleep(pause)
+                pause = min(2 * pause, _PAUSE_SECONDS_MAX)
+
+    async def _catch_up(self, offset: int, deadline: float) -> None:
+        try:
+            async with asyncio.timeout(deadline - time.monotonic()):
+                await self._reach(offset, self.lost.is_set)
+        except TimeoutError:
+            text = f"the table of {self.topic}:{self.grant.partition} has not caught up in time"
+            raise RefusedError(text, grpc.StatusCode.DEADLINE_EXCEEDED) from None
+
+    async def _commit(
+        self, append: Append, future: asyncio.Future[Committed], ends_by_cancel: bool
+    ) -> Committed:
+        if self.lost.is_set():
+            # Delivers the cancellation to a function that would repeat this call in a tight loop.
+            await asyncio.sleep(0)
         if not self.producer.offer(append):
             await self.producer.admit(append)
         was_ended = self.ended.is_set()

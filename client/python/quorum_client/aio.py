@@ -421,8 +421,18 @@ class Shard(ShardBase):
         record, or all later appends are refused. Appends of several tasks share batches.
 
         A call that is cancelled after it was sent, for example by `asyncio.timeout`, ends the
-        shard, because it may still commit. Only the cancellation by a revoke lets it finish."""
+        shard, because it may still commit. Only the cancellation by a revoke lets it finish.
+
+        This overwrites what other writers, such as `KV`, have stored since you read the key. Use
+        `compare_and_set` for a key that others write too."""
         return await self.append_all([NewRecord(value, key, headers)])
+
+    async def compare_and_set(
+        self, key: Data, old: Data | None, value: Data | None, *, also: Iterable[NewRecord] = ()
+    ) -> Committed:
+        """Like `put`, but raises ConflictError unless the key has the value `old`, where None means
+        absent. The shard goes on after a conflict. The records of `also` have no condition."""
+        return await self._core.compare_and_set(key, old, value, list(also), ends_by_cancel=True)
 
     async def append_all(self, records: Iterable[NewRecord]) -> Committed:
         """Like `put`, for several records. The log gets all of them in a row, or none."""
