@@ -36,7 +36,7 @@ _LOST = {
     grpc.StatusCode.INTERNAL,
     grpc.StatusCode.UNKNOWN,
 }
-_RETRY_LATER = {"THROTTLED", "STORAGE_FULL", "CREDENTIAL_EXPIRED", "PARTITION_CREATING"}
+_RETRY_LATER = {"THROTTLED", "STORAGE_FULL", "CREDENTIAL_EXPIRED"}
 _RETRY_ELSEWHERE = {
     "NOT_LEADER",
     "LEADER_NOT_AVAILABLE",
@@ -151,6 +151,8 @@ class Attempts:
         again = is_retryable(failure) and (self.may_repeat or not self._indeterminate)
         if failure.is_other_cluster:
             again = False
+        elif failure.reason == "PARTITION_CREATING":
+            again = self._kind is Kind.CHANGE
         elif failure.reason == "CREDENTIAL_EXPIRED" or (failure.has_unknown_key and self.worked):
             renew_token()
             again = True
