@@ -36,6 +36,10 @@ type ConsumeOptions struct {
 	// began. It waits while a partition has no live owner. A partition that fails is not retried.
 	// The others go on, and Consume then returns the first failure, and has logged the later ones.
 	UntilEnd bool
+	// StoreInterval stores each partition's position only so often, instead of after each batch, so
+	// that no batch waits for a commit. A crash then repeats the batches of one interval, and one
+	// more. A stop, a rebalance and a failure still store the position.
+	StoreInterval time.Duration
 	// OnError gets each failure that pauses a partition, and [ErrHung] for a handler that outlasts a
 	// revoke by lead.timeout.ms. Both are logged too. It runs on any goroutine, and must not block.
 	OnError func(partition uint32, err error)
@@ -59,9 +63,10 @@ type Batch struct {
 //
 // The function handle gets the batches of one partition in order, and those of different partitions
 // concurrently. Its success stores the position behind the batch, and nothing else does. So each
-// record is handled at least once, and a crash repeats at most one batch of each partition. A
-// frozen member may finish its batch beside its successor, so effects must be idempotent or check
-// [Batch.Token]. A batch has the records that have arrived, and never waits for more.
+// record is handled at least once, and by default a crash repeats at most one batch of each
+// partition. A frozen member may finish its batch beside its successor, so effects must be
+// idempotent or check [Batch.Token]. A batch has the records that have arrived, and never waits
+// for more.
 //
 // After each grant the first batch has one record. The limit doubles with each full batch that
 // takes at most a third of the group's lead.timeout.ms, or twice the time of a single record. A
@@ -84,7 +89,7 @@ func (c *Client) Consume(
 	handle func(context.Context, Batch) error,
 ) error {
 	k := &consumer{client: c, topic: topic, group: group, options: orZero(options), handle: handle,
-		tails: newMultiplexer(c), obstacles: newObstacles()}
+		tails: newMultiplexer(c), obstacles: newObstacles(), began: time.Now()}
 	k.tails.obstacles = k.obstacles
 	if failure := k.prepare(ctx); failure != nil {
 		if ctx.Err() != nil {
@@ -129,6 +134,7 @@ type consumer struct {
 	handle       func(context.Context, Batch) error
 	tails        *multiplexer
 	obstacles    *obstacles
+	began        time.Time
 	// The topic's partitions when the call began, and with UntilEnd their ends.
 	firstCount uint32
 	ends       []endQuery

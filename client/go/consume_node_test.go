@@ -145,6 +145,7 @@ func TestConsumeRefusesTopicsThatDoNotFit(t *testing.T) {
 		{topic: "in", group: "small", want: "quorumctl topic alter small --partitions=2 --force"},
 		{topic: "small", group: "keys", want: "run: quorumctl topic alter small --config=history.ms="},
 		{"in", "g", quorum.ConsumeOptions{BatchRecords: -1}, "BatchRecords"},
+		{"in", "g", quorum.ConsumeOptions{StoreInterval: -1}, "StoreInterval"},
 		{"in", "g", quorum.ConsumeOptions{Start: quorum.FromOffset(3)}, "Start"},
 	} {
 		err := client.Consume(ctx, c.topic, c.group, &c.options, idle)

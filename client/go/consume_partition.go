@@ -27,6 +27,9 @@ type consumption struct {
 	// The position in the group's topic, nil if it has none; and the value that it was read from.
 	stored      *Position
 	storedBytes []byte
+	// The position behind the batches that are handled but not stored, or nil; and when it is due.
+	noted *Position
+	due   time.Time
 }
 
 // work is the function of Lead.
@@ -113,7 +116,12 @@ func (p *consumption) run() *Error {
 // drain handles batches until a stop, a failure or the inbox's end.
 func (p *consumption) drain(in *inbox) *Error {
 	limit := &batchLimit{records: 1, recordsMax: p.options.BatchRecords, target: p.shard.timeout / 3}
-	for p.mayGoOn() {
+	for {
+		if goesOn := p.mayGoOn(); !goesOn || !time.Now().Before(p.due) {
+			if failure := p.storeNoted(); failure != nil || !goesOn {
+				return failure
+			}
+		}
 		entries, first, failure := in.take(limit.records)
 		if p.stored == nil && first != nil {
 			// Without a position, records could expire unnoticed.
@@ -126,15 +134,34 @@ func (p *consumption) drain(in *inbox) *Error {
 			if failure := p.process(entries, limit); failure != nil {
 				return failure
 			}
-		case failure != nil && failure.cause == errAtEnd:
-			p.finished.Store(p.at.index, p.shard.Token())
-			return nil
 		case failure != nil:
-			return p.explain(failure)
+			return p.finish(failure)
 		case len(entries) == 0:
-			in.await(p.reading)
+			p.await(in)
 		}
 	}
+}
+
+// await waits for news, or until the noted position is due.
+func (p *consumption) await(in *inbox) {
+	ctx := p.reading
+	if p.noted != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, p.due)
+		defer cancel()
+	}
+	in.await(ctx)
+}
+
+// finish follows the end of the inbox. It stores first, because advice names the stored value.
+func (p *consumption) finish(ended *Error) *Error {
+	if failure := p.storeNoted(); failure != nil {
+		return failure
+	}
+	if ended.cause != errAtEnd {
+		return p.explain(ended)
+	}
+	p.finished.Store(p.at.index, p.shard.Token())
 	return nil
 }
 
@@ -174,14 +201,16 @@ func (p *consumption) process(entries []Entry, limit *batchLimit) *Error {
 	first, next := entries[0].Offset, entries[len(entries)-1].Next
 	last, began := next.Offset-1, time.Now()
 	err := p.call(entries)
-	switch {
-	case err == nil:
+	if err == nil {
 		limit.note(len(entries), time.Since(began))
-		if failure := p.store(next); failure != nil {
-			return failure
-		}
-		p.shard.progressed.Store(true)
+		p.note(next)
 		return nil
+	}
+	// The retries must advance to a bad record.
+	switch unstored := p.storeNoted(); {
+	case unstored != nil:
+		unstored.Message += fmt.Sprintf("; before that, the handler failed on offset %d: %v", first, err)
+		return unstored
 	case first != last:
 		err = fmt.Errorf("the handler failed on offsets %d to %d: %w", first, last, err)
 	case p.running.Err() != nil || errors.Is(err, context.Canceled):
@@ -200,6 +229,29 @@ func (p *consumption) call(entries []Entry) error {
 			"so a stop or a rebalance may repeat it", "partition", p.at.String(), "group", p.group)
 	}).Stop()
 	return p.handle(p.acting, Batch{p.at.index, entries, p.shard.Token()})
+}
+
+// note makes all partitions due at the same times, so that their stores share requests and fsyncs.
+func (p *consumption) note(position Position) {
+	if interval := p.options.StoreInterval; p.noted == nil && interval > 0 {
+		now := time.Now()
+		p.due = now.Add(interval - now.Sub(p.began)%interval)
+	}
+	p.noted = &position
+}
+
+// storeNoted drops the noted position even if it fails. After a loss, the shard refuses it.
+func (p *consumption) storeNoted() *Error {
+	if p.noted == nil {
+		return nil
+	}
+	position := *p.noted
+	p.noted = nil
+	failure := p.store(position)
+	if failure == nil {
+		p.shard.progressed.Store(true)
+	}
+	return failure
 }
 
 func (p *consumption) store(position Position) *Error {

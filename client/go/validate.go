@@ -92,6 +92,7 @@ func (o ConsumeOptions) check(hasHandler bool) *Error {
 			"store it in the group's topic instead")
 	}
 	return cmp.Or(checkNotNegative("ConsumeOptions.BatchRecords", o.BatchRecords),
+		checkNotNegative("ConsumeOptions.StoreInterval", o.StoreInterval),
 		checkText("ConsumeOptions.Member", o.Member, nameBytesMax))
 }
 
