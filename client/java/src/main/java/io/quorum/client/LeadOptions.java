@@ -20,6 +20,7 @@ public final class LeadOptions {
   private final boolean noTable;
   private final boolean restartOnError;
   private final boolean leaveOnHang;
+  private final boolean stopAtFailure;
   private final Consumer<ShardFailedException> onError;
   private final @Nullable ThreadFactory threadFactory;
 
@@ -30,6 +31,7 @@ public final class LeadOptions {
     noTable = builder.noTable;
     restartOnError = builder.restartOnError;
     leaveOnHang = builder.leaveOnHang;
+    stopAtFailure = builder.stopAtFailure;
     onError = builder.onError;
     threadFactory = builder.threadFactory;
   }
@@ -69,6 +71,11 @@ public final class LeadOptions {
     return leaveOnHang;
   }
 
+  /** Returns the value of {@link Builder#stopAtFailure}. */
+  public boolean stopAtFailure() {
+    return stopAtFailure;
+  }
+
   /** Returns the value of {@link Builder#onError}. */
   public Consumer<ShardFailedException> onError() {
     return onError;
@@ -90,6 +97,7 @@ public final class LeadOptions {
     private boolean noTable;
     private boolean restartOnError;
     private boolean leaveOnHang;
+    private boolean stopAtFailure;
     private Consumer<ShardFailedException> onError = error -> {};
     private @Nullable ThreadFactory threadFactory;
 
@@ -137,6 +145,16 @@ public final class LeadOptions {
      */
     public Builder leaveOnHang(boolean leaveOnHang) {
       this.leaveOnHang = leaveOnHang;
+      return this;
+    }
+
+    /**
+     * Ends a shard at its first failed append, so that no later one commits behind it. A pipeline
+     * needs this if it sends its positions without waiting. The shard then restarts, as {@link
+     * #onError} describes.
+     */
+    public Builder stopAtFailure(boolean stopAtFailure) {
+      this.stopAtFailure = stopAtFailure;
       return this;
     }
 

@@ -5,7 +5,7 @@ import io.quorum.client.internal.Checks;
 
 /**
  * Appends to one topic, exactly once and in order within each partition. Concurrent appends share
- * batches. An append blocks while 32 MiB are buffered. {@link Writer} describes the outcomes.
+ * batches. An append blocks while the buffer is full. {@link Writer} describes the outcomes.
  */
 public interface Producer extends AutoCloseable {
   /**

@@ -84,6 +84,12 @@ public interface QuorumClient extends AutoCloseable {
   /** Opens an idempotent producer for a topic that exists. */
   Producer producer(String topic);
 
+  /** Opens a producer with options. */
+  default Producer producer(String topic, ProducerOptions options) {
+    // The default keeps older implementations compiling.
+    throw new UnsupportedOperationException(getClass().getName() + " has no options for producers");
+  }
+
   /** Follows the committed records of one partition. */
   Tail tail(String topic, int partition, Start start);
 

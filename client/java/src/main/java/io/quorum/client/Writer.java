@@ -30,9 +30,13 @@ public interface Writer {
    * Appends without waiting for the outcome. It blocks only while the buffer is full. Cancelling
    * the future does not cancel the append.
    *
-   * <p>Later appends go on after a failure. So a pipeline must not send a position behind results
-   * that may still fail: put both into one append, or flush between them. The library logs a
-   * failure that no callback, waiting thread or flush has received within a second.
+   * <p>By default, later appends go on after a failure. A pipeline would then commit its next
+   * position behind a lost result, even if each append has both. So set {@link
+   * LeadOptions.Builder#stopAtFailure} or {@link ProducerOptions.Builder#stopAtFailure}, or wait
+   * for each append before the next.
+   *
+   * <p>The library logs a failure unless the program reads the future, adds a callback or flushes
+   * within a second.
    *
    * <p>One thread per client completes these futures and runs their callbacks. A callback may
    * append, but must not wait for the future of another {@code send}.

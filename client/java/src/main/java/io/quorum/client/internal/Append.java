@@ -26,6 +26,12 @@ final class Append {
   /** True while an {@link AppendQueue} holds the append. */
   boolean queued;
 
+  /** Set if the library has refused the append, which only waits for its turn to fail. */
+  @Nullable Failure refusal;
+
+  /** Runs before the caller sees a failure. Only {@code stopAtFailure} sets it. */
+  @Nullable Consumer<Failure> beforeFailure;
+
   private final Consumer<Append> onDecided;
 
   Append(
@@ -57,6 +63,11 @@ final class Append {
   }
 
   void fail(Failure failure) {
+    Consumer<Failure> hook = beforeFailure;
+    beforeFailure = null;
+    if (hook != null && !outcome.isDecided()) {
+      hook.accept(failure);
+    }
     decide(() -> outcome.fail(failure));
   }
 

@@ -5,6 +5,7 @@ import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /** The appends of one {@link Sequencer} that are in no batch, and so certainly not in the log. */
 final class AppendQueue {
@@ -14,6 +15,7 @@ final class AppendQueue {
   private final int batchBytes;
   private final Deque<Append> appends = new ArrayDeque<>();
   private long bytes;
+  private @Nullable Failure stopped;
 
   AppendQueue(int batchBytes) {
     this.batchBytes = batchBytes;
@@ -31,10 +33,10 @@ final class AppendQueue {
     return bytes >= batchBytes;
   }
 
-  /** Whether there is a next batch, and it has neither a condition nor an expired first append. */
+  /** Whether there is a next batch, and it its first append is plain and in time. */
   boolean nextMayFollow() {
     Append next = appends.peek();
-    return next != null && next.condition == null && Time.now() <= next.lastSendAt;
+    return next != null && next.condition == null && next.refusal == null && Time.now() <= next.lastSendAt;
   }
 
   /** An upper bound for the size of the next batch, which must exist. */
@@ -45,6 +47,15 @@ final class AppendQueue {
   void add(Append append) {
     appends.add(append);
     enter(append);
+    refuseIfStopped();
+  }
+
+  /** Refuses all appends that are in the queue, or will enter it. */
+  void stop(Failure cause) {
+    if (stopped == null) {
+      stopped = cause;
+      refuseIfStopped();
+    }
   }
 
   /** Dissolves a batch that is certainly not in the log. Its appends come first again. */
@@ -56,6 +67,7 @@ final class AppendQueue {
         enter(append);
       }
     }
+    refuseIfStopped();
   }
 
   /** Returns false if the append is in a batch. */
@@ -77,8 +89,12 @@ final class AppendQueue {
     while (!appends.isEmpty() && taken.size() < appendsMax) {
       Append next = appends.element();
       boolean alone = next.condition != null;
-      if (now > next.lastSendAt) {
-        removeFirst().fail(timeout.get().with(Failure.Effect.REFUSED));
+      Failure refusal = next.refusal == null && now > next.lastSendAt ? timeout.get() : next.refusal;
+      if (refusal != null && next.beforeFailure != null && !taken.isEmpty()) {
+        // This failure will stop the writer, so the appends before it go first.
+        break;
+      } else if (refusal != null) {
+        removeFirst().fail(refusal.with(Failure.Effect.REFUSED));
         continue;
       }
       takenBytes += next.bytes;
@@ -97,6 +113,12 @@ final class AppendQueue {
   void refuseAll(Failure failure) {
     while (!appends.isEmpty()) {
       removeFirst().fail(failure.with(Failure.Effect.REFUSED));
+    }
+  }
+
+  private void refuseIfStopped() {
+    if (stopped != null) {
+      refuseAll(stopped);
     }
   }
 

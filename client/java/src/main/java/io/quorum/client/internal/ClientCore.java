@@ -16,6 +16,7 @@ import io.quorum.client.Member;
 import io.quorum.client.Owners;
 import io.quorum.client.OwnersWatch;
 import io.quorum.client.Producer;
+import io.quorum.client.ProducerOptions;
 import io.quorum.client.QuorumClient;
 import io.quorum.client.QuorumException;
 import io.quorum.client.RefusedException;
@@ -145,8 +146,14 @@ public final class ClientCore implements QuorumClient {
 
   @Override
   public Producer producer(String topic) {
+    return producer(topic, ProducerOptions.builder().build());
+  }
+
+  @Override
+  public Producer producer(String topic, ProducerOptions options) {
+    requireNonNull(options, "options");
     var answer = Requests.describeTopic(cluster, Checks.name("topic", topic)).await(timeoutMs);
-    return open(new TopicProducer(this, answer.getTopic()), producer -> {});
+    return open(new TopicProducer(this, answer.getTopic(), options), producer -> {});
   }
 
   @Override

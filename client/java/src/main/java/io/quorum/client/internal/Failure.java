@@ -127,6 +127,12 @@ record Failure(
     var unused = of(error.getStatus(), Objects.requireNonNull(error.getTrailers()));
   }
 
+  /** Reverses {@link #toRefusal} for a failure that the client itself has found. */
+  static Failure of(RefusedException refusal) {
+    String message = Objects.toString(refusal.getMessage()).replaceFirst("^[A-Z_]+: ", "");
+    return local(refusal.code(), refusal.reason(), message);
+  }
+
   static Failure of(Status status, Metadata trailers) {
     com.google.rpc.Status.Builder details;
     try {

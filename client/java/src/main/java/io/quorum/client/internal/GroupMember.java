@@ -330,8 +330,10 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
     TableFeed feed =
         options.noTable() ? null : tables.retain(partition, topicId, backoff.leftMs(partition));
     var place = new TopicPartition(topic, partition);
+    boolean stops = options.stopAtFailure();
     claims.put(
-        partition, new OwnedShard(client, place, topicId, grant, feed, this::leaseHolds, this));
+        partition,
+        new OwnedShard(client, place, topicId, grant, feed, stops, this::leaseHolds, this));
     startIfReady(partition);
   }
 

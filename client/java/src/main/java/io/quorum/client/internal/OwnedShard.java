@@ -29,7 +29,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   interface Listener {
     void onEnded(OwnedShard shard);
 
-    /** A node's answer to an append is about to end the shard, although nobody has fenced it. */
+    /** The failure of an append is about to end the shard, although nobody has fenced it. */
     void onAppendFailed(OwnedShard shard, Failure failure);
   }
 
@@ -62,6 +62,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
       long topicId,
       LeadResponse.Grant.Partition grant,
       @Nullable TableFeed feed,
+      boolean stopAtFailure,
       BooleanSupplier leaseHolds,
       Listener listener) {
     this.place = place;
@@ -85,7 +86,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
             .setProducerId(grant.getProducerId())
             .setProducerEpoch(grant.getProducerEpoch())
             .setBaseSequence(0);
-    sequencer = new Sequencer(client, place, topicId, this, stamp.build());
+    sequencer = new Sequencer(client, place, topicId, this, stamp.build(), stopAtFailure);
     writer = new PartitionWriter(client.loop, sequencer, buffer, Time.NEVER);
   }
 

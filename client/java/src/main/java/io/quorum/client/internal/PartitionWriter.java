@@ -48,7 +48,7 @@ final class PartitionWriter implements Writer {
   public CompletableFuture<Committed> send(List<NewRecord> records) {
     var future = new SendFuture();
     try {
-      submit(records, null, append -> loop.callbacks().execute(() -> deliver(append, future)));
+      submit(records, null, false, append -> loop.callbacks().execute(() -> deliver(append, future)));
     } catch (RefusedException e) {
       fail(future, e);
     }
@@ -61,10 +61,7 @@ final class PartitionWriter implements Writer {
   }
 
   Committed appendAndWait(@Nullable Condition condition, List<NewRecord> records) {
-    if (Thread.currentThread().isInterrupted()) {
-      throw Failure.interrupted().toRefusal();
-    }
-    Append append = submit(records, condition, buffer::release);
+    Append append = submit(records, condition, true, buffer::release);
     return append.outcome.await(
         () -> loop.execute(() -> sequencer.abandon(append, Failure.interrupted())));
   }
@@ -89,7 +86,7 @@ final class PartitionWriter implements Writer {
   }
 
   private Append submit(
-      List<NewRecord> records, @Nullable Condition condition, Consumer<Append> onDecided) {
+      List<NewRecord> records, @Nullable Condition condition, boolean waits, Consumer<Append> onDecided) {
     if (requireNonNull(records, "records").isEmpty()) {
       throw new IllegalArgumentException("records is empty; an append needs at least one");
     }
@@ -100,11 +97,26 @@ final class PartitionWriter implements Writer {
       encoded.add(one);
       bytes += FRAME_BYTES + Integer.toUnsignedLong(one.getSerializedSize());
     }
-    Checks.requestSize("the append", bytes);
-    var append = new Append(loop, encoded, (int) bytes, condition, timeoutMs, onDecided);
-    // A callback would wait for room that only its own thread can make.
-    buffer.admit(append, !loop.inCallback());
-    loop.execute(() -> sequencer.add(append));
+    Append append;
+    try {
+      if (waits && Thread.currentThread().isInterrupted()) {
+        throw Failure.interrupted().toRefusal();
+      }
+      Checks.requestSize("the append", bytes);
+      append = new Append(loop, encoded, (int) bytes, condition, timeoutMs, onDecided);
+      // A callback would wait for room that only its own thread can make.
+      buffer.admit(append, !loop.inCallback());
+    } catch (RefusedException e) {
+      if (!sequencer.stopsAtFailure) {
+        throw e;
+      }
+      // The refusal takes its place in the queue, so that it stops exactly the later appends.
+      append = new Append(loop, List.of(), 0, null, timeoutMs, onDecided);
+      append.refusal = Failure.of(e);
+      buffer.admit(append, false);
+    }
+    Append admitted = append;
+    loop.execute(() -> sequencer.add(admitted));
     return append;
   }
 

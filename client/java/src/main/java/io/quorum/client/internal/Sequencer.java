@@ -2,6 +2,7 @@ package io.quorum.client.internal;
 
 import static java.util.Objects.requireNonNull;
 
+import io.grpc.Status;
 import io.quorum.client.Committed;
 import io.quorum.client.Position;
 import io.quorum.v1.AppendBatchRequest;
@@ -38,13 +39,14 @@ final class Sequencer {
     /** Runs before any caller sees the failure that has ended the producer. */
     void lose();
 
-    /** Precedes {@link #lose} if a node's answer ends the producer. */
+    /** Precedes {@link #lose} if the failure of an append ends the producer. */
     void onFatal(Failure failure);
 
     Failure fenced();
   }
 
   final TopicPartition place;
+  final boolean stopsAtFailure;
   private final Cluster cluster;
   private final long topicId;
   private final @Nullable Owner owner;
@@ -83,7 +85,9 @@ final class Sequencer {
       TopicPartition place,
       long topicId,
       @Nullable Owner owner,
-      @Nullable ProducerStamp stamp) {
+      @Nullable ProducerStamp stamp,
+      boolean stopsAtFailure) {
+    this.stopsAtFailure = stopsAtFailure;
     cluster = client.cluster;
     queue = new AppendQueue(client.batchBytes);
     window = new Window(queue);
@@ -104,8 +108,11 @@ final class Sequencer {
       append.fail(closed);
       return;
     }
-    queue.add(append);
+    if (stopsAtFailure) {
+      append.beforeFailure = this::stopAt;
+    }
     append.timer.set(append.deadline - Time.now(), () -> abandon(append, retry.timeout()));
+    queue.add(append);
     if (!busy) {
       // The appends that already wait in the loop join this batch.
       busy = true;
@@ -161,6 +168,17 @@ final class Sequencer {
       refuseBatch(cause);
     }
     queue.refuseAll(closed);
+  }
+
+  /** Lets no append pass one that has failed. */
+  private void stopAt(Failure failure) {
+    if (owner == null) {
+      String text = "the writer of " + place + " has stopped at an earlier failure: " + failure;
+      queue.stop(Failure.local(Status.Code.FAILED_PRECONDITION, "", text));
+    } else if (closed == null) {
+      owner.onFatal(failure);
+      close(failure);
+    }
   }
 
   private void resume() {

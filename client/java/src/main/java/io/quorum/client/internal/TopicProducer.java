@@ -10,6 +10,7 @@ import io.quorum.client.KeyState;
 import io.quorum.client.NewRecord;
 import io.quorum.client.Position;
 import io.quorum.client.Producer;
+import io.quorum.client.ProducerOptions;
 import io.quorum.client.RefusedException;
 import io.quorum.client.Writer;
 import io.quorum.v1.TopicDescription;
@@ -22,19 +23,20 @@ import java.util.concurrent.atomic.AtomicBoolean;
 
 /** The {@link Producer}. Any thread may call this class. */
 final class TopicProducer implements Producer, Resource {
-  private static final long BUFFER_BYTES = 32 << 20;
-
   private final ClientCore client;
   private final TopicDescription topic;
-  private final AppendBuffer buffer = new AppendBuffer(BUFFER_BYTES);
+  private final AppendBuffer buffer;
+  private final boolean stopAtFailure;
   private final Map<Integer, Sequencer> sequencers = new ConcurrentHashMap<>();
   private final AtomicBoolean warnedOfAlso = new AtomicBoolean();
   private final AtomicBoolean warnedOfGrowth = new AtomicBoolean();
   private volatile boolean hashesKeys;
 
-  TopicProducer(ClientCore client, TopicDescription topic) {
+  TopicProducer(ClientCore client, TopicDescription topic, ProducerOptions options) {
     this.client = client;
     this.topic = topic.toBuilder().clearPartitions().build();
+    buffer = new AppendBuffer(options.bufferBytes());
+    stopAtFailure = options.stopAtFailure();
   }
 
   @Override
@@ -158,6 +160,6 @@ final class TopicProducer implements Producer, Resource {
 
   private Sequencer newSequencer(int index) {
     var place = new TopicPartition(topic.getName(), index);
-    return new Sequencer(client, place, topic.getTopicId(), null, null);
+    return new Sequencer(client, place, topic.getTopicId(), null, null, stopAtFailure);
   }
 }

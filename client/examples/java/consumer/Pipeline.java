@@ -1,0 +1,71 @@
+import com.google.gson.Gson;
+import com.google.protobuf.ByteString;
+import io.quorum.client.LeadOptions;
+import io.quorum.client.NewRecord;
+import io.quorum.client.Position;
+import io.quorum.client.QuorumClient;
+import io.quorum.client.Shard;
+import io.quorum.client.Start;
+import io.quorum.client.Tail;
+import io.quorum.client.TailEvent;
+import java.time.Duration;
+import java.util.List;
+import java.util.Locale;
+import java.util.Optional;
+
+/**
+ * Writes each record of its input to its output exactly once, in upper case. Its copies share the
+ * partitions, of which both topics must have the same number. docs/consume.md has the rules.
+ *
+ * <p>usage: Pipeline HOST:PORT,... INPUT OUTPUT
+ */
+public class Pipeline {
+  // No result may have this key.
+  private static final String POSITION_KEY = "_position";
+  private static final Gson JSON = new Gson();
+
+  public static void main(String[] args) throws InterruptedException {
+    if (args.length != 3) {
+      System.err.println("usage: Pipeline HOST:PORT,... INPUT OUTPUT");
+      System.exit(2);
+    }
+    try (var client = QuorumClient.builder(args[0]).connect()) {
+      Runtime.getRuntime().addShutdownHook(new Thread(client::close));
+      // Otherwise the next position would commit behind a refused result, which would be lost.
+      var options = LeadOptions.builder().stopAtFailure(true).build();
+      client.lead(args[2], options, shard -> copy(client, args[1], shard)).await();
+    }
+  }
+
+  static void copy(QuorumClient client, String input, Shard shard) throws InterruptedException {
+    Optional<Position> stored =
+        shard.table().get(POSITION_KEY).map(v -> JSON.fromJson(v.toStringUtf8(), Position.class));
+    boolean started = stored.isPresent();
+    Start start = stored.map(Start::from).orElse(Start.earliest());
+    try (Tail tail = client.tail(input, shard.partition(), start)) {
+      while (!shard.ended()) {
+        for (TailEvent event : tail.poll(Duration.ofMillis(200))) {
+          if (event instanceof TailEvent.Entry entry) {
+            started = true;
+            send(shard, entry, tail.position().orElseThrow());
+          } else if (event instanceof TailEvent.Reset reset && started) {
+            throw new IllegalStateException("records below " + reset.offset() + " are gone");
+          }
+        }
+      }
+    }
+  }
+
+  static void send(Shard shard, TailEvent.Entry entry, Position polled) {
+    // The tail knows the epoch only for the position behind all polled records.
+    long next = entry.offset() + 1;
+    Position position = next == polled.offset() ? polled : new Position(next, 0, polled.topicId());
+    ByteString value = entry.value();
+    if (value != null) {
+      value = ByteString.copyFromUtf8(value.toStringUtf8().toUpperCase(Locale.ROOT));
+    }
+    // One append: the log gets both records or neither.
+    var result = new NewRecord(entry.key(), value, List.of(), null);
+    var unused = shard.send(List.of(result, NewRecord.of(POSITION_KEY, JSON.toJson(position))));
+  }
+}
