@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "service/base/grpc_version/grpc_options.h"
 #include "service/rpc/wire_limits.h"
 #include "service/transport/listener/accept_guard.h"
@@ -37,21 +38,12 @@ void Bound(const GrpcServerOptions& options, grpc::ChannelArguments* arguments) 
   arguments->SetResourceQuota(grpc::ResourceQuota("quorum").Resize(options.memory_max));
 }
 
-// The calls that bring the load. Replication, elections, probes and operators overtake them. So
-// does AwaitTurn, because the libraries stop queueing for locks after its refusal.
 void AllowWaiting(const GrpcServerOptions& options, CallServer::Options* served) {
   for (const auto& [path, handler] : served->handlers) {
-    for (const char* service : {"Log", "Key", "Commit", "History"}) {
-      if (absl::StartsWith(path, absl::StrCat("/quorum.v1.", service, "Service/"))) {
-        served->may_wait.insert(path);
-      }
-    }
+    const BacklogRule rule = BacklogRuleOf(path);
+    if (rule != BacklogRule::kNeverWaits) served->may_wait.insert(path);
+    if (rule == BacklogRule::kUrgent) served->urgent.insert(path);
   }
-  // Other nodes ask for a ReadIndex with it, and probe a replaced leader.
-  served->may_wait.erase("/quorum.v1.LogService/ListOffsets");
-  // The backlog reads no request, and any of these may renew a lease.
-  served->urgent = {"/quorum.v1.KeyService/Put", "/quorum.v1.KeyService/Txn",
-                    "/quorum.v1.CommitService/Commit"};
   // A waiting call takes its window, and about as much for gRPC's objects.
   served->waiting_max = options.memory_max / 4 / (2 * kStreamWindowBytes);
 }
@@ -85,6 +77,22 @@ void LimitTimes(const SecuredPort& secured, grpc::ChannelArguments* arguments) {
 }
 
 }  // namespace
+
+// Only the calls that bring the load wait. Replication, elections, probes and operators overtake
+// them. So does AwaitTurn, because the libraries stop queueing for locks after its refusal.
+BacklogRule BacklogRuleOf(absl::string_view path) {
+  if (!absl::ConsumePrefix(&path, "/quorum.v1.")) return BacklogRule::kNeverWaits;
+  // Other nodes ask for a ReadIndex with it, and probe a replaced leader.
+  if (path == "LogService/ListOffsets") return BacklogRule::kNeverWaits;
+  // The backlog reads no request, and any of these may renew a lease.
+  if (path == "KeyService/Put" || path == "KeyService/Txn" || path == "CommitService/Commit") {
+    return BacklogRule::kUrgent;
+  }
+  for (const char* service : {"LogService/", "KeyService/", "HistoryService/"}) {
+    if (absl::StartsWith(path, service)) return BacklogRule::kWaits;
+  }
+  return BacklogRule::kNeverWaits;
+}
 
 // gRPC ends any call above its limit, also calls of other nodes. So the limit should be far above
 // the budget, at which calls of clients are refused. It must also be reached before the kernel's,

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
 #include "service/base/grpc_version/socket_intake.h"
 #include "service/base/time.h"
 #include "service/rpc/connection_ages.h"
@@ -57,6 +58,10 @@ struct GrpcServerOptions {
 // Returns GrpcServerOptions::memory_max for a node with `budget` bytes for the calls of clients, in
 // a process that the kernel ends above `process_max` bytes.
 size_t GrpcMemoryMax(size_t budget, size_t process_max);
+
+// How the calls of a method pass the CallBacklog of a busy poller.
+enum class BacklogRule { kNeverWaits, kWaits, kUrgent };
+BacklogRule BacklogRuleOf(absl::string_view path);
 
 class GrpcServer {
  public:

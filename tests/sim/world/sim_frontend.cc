@@ -103,6 +103,7 @@ transport::ClientLimits FrontendLimits(const SimOptions& options) {
   limits.key_page_entries_max = options.keys.page_entries_max;
   limits.lease_ttl_min = std::chrono::milliseconds(1);
   limits.stamp_slots = options.keys.stamp_slots;
+  limits.turn_waiters_min = options.keys.turn_waiters_min;
   limits.warm_tables = options.keys.warm_tables;
   limits.lease_sweep = options.keys.sweep;
   limits.lease_grace_max = options.keys.grace_max;

@@ -6,11 +6,15 @@
 #include <chrono>
 #include <cstddef>
 #include <map>
+#include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/log.pb.h"
+#include "quorum/v1/turn.pb.h"
+#include "service/rpc/call_error.h"
 #include "tests/service/frontend/keys/key_cluster.h"
 
 namespace quorum::sim {
@@ -181,6 +185,94 @@ TEST(LimitsTest, LeasesAreRenewedAndExpireInAnOverloadedPartition) {
   EXPECT_EQ(dead->reason(), "OK");
   EXPECT_FALSE(dead->response.has_entry());
   EXPECT_TRUE(live->response.has_entry());
+}
+
+TEST(LimitsTest, AnImpossibleDeadlineGetsNoPatientCallerRefused) {
+  ExpectOnlyPlantFails(Plant::kHastyCallerRefusesOthers, [] {
+    KeyCluster cluster;
+    const int leader = cluster.LeaderOf(cluster.Create("cfg"));
+    for (int id = 1; id <= 3; ++id) cluster.node(id).SlowDisk(milliseconds(100));
+    std::vector<std::shared_ptr<const Answer<v1::PutResponse>>> patient;
+    for (int tick = 1; tick <= 400; ++tick) {
+      cluster.Send<v1::PutResponse>(leader, PutOf("cfg", "hasty/", "v"), milliseconds(80));
+      for (int i = 0; tick % 50 == 0 && i < 50; ++i) {
+        patient.push_back(cluster.Send<v1::PutResponse>(
+            leader, PutOf("cfg", "k/", std::string(10'000, 'v')), seconds(30)));
+      }
+      cluster.RunFor(milliseconds(20));
+    }
+    int failed = 0;
+    for (const auto& put : patient) failed += cluster.Await(put).reason() != "OK";
+    return failed == 0;
+  });
+}
+
+std::string CauseOf(const grpc::Status& status) {
+  return transport::MetadataText(transport::RpcStatusOf(status), "cause").value_or("");
+}
+
+// All simulated nodes share one process, so a forwarding node would raise the count too.
+void ExpectRefusalsBy(ThrottleCause cause, const SimOptions& options) {
+  KeyCluster cluster(options);
+  const int follower = cluster.Beside(cluster.Create("cfg"));
+  for (int id = 1; id <= 3; ++id) cluster.node(id).SlowDisk(milliseconds(800));
+  const uint64_t before = transport::ThrottledCount(cause);
+  std::vector<std::shared_ptr<const Answer<v1::PutResponse>>> puts;
+  for (int i = 0; i < 20; ++i) {
+    puts.push_back(
+        cluster.Send<v1::PutResponse>(follower, PutOf("cfg", "k/", std::string(300, 'v'))));
+  }
+  uint64_t refused = 0;
+  for (const auto& put : puts) {
+    if (cluster.Await(put).reason() == "OK") continue;
+    ++refused;
+    EXPECT_EQ(put->reason(), "THROTTLED");
+    EXPECT_EQ(CauseOf(*put->status), NameOf(cause));
+    EXPECT_NE(put->status->error_message().find(NameOf(cause)), std::string::npos);
+  }
+  EXPECT_GT(refused, 0u);
+  EXPECT_EQ(transport::ThrottledCount(cause) - before, refused);
+}
+
+TEST(LimitsTest, AForwardedRefusalNamesItsLimitAndCountsOnce) {
+  SimOptions few_appends = CalmKeyOptions();
+  few_appends.raft.appends_in_flight_max = 5;
+  ExpectRefusalsBy(ThrottleCause::kAppendsInFlight, few_appends);
+  SimOptions few_bytes = CalmKeyOptions();
+  few_bytes.unsynced_bytes_max = 1'000;
+  ExpectRefusalsBy(ThrottleCause::kUnsyncedBytes, few_bytes);
+}
+
+TEST(LimitsTest, ANodeBoundsTheWaitersOfAllTopicsAlsoIfItForwardsThem) {
+  ExpectOnlyPlantFails(Plant::kWaitersOfNodeUnbounded, [] {
+    SimOptions options = CalmKeyOptions();
+    options.keys.turn_waiters_min = 4;
+    options.keys.memory_max = 6 * (16 << 10);
+    KeyCluster cluster(options);
+    const std::vector<std::string> topics = {"a", "b", "c"};
+    for (const std::string& topic : topics) {
+      cluster.Create(topic, /*leases=*/true);
+      EXPECT_EQ(cluster.Call(1, PutOf(topic, "lock/", "holder", 600)).reason(), "OK");
+    }
+    bool holds = true;
+    // The second round shows that an answer frees its place.
+    for (int round = 0; round < 2; ++round) {
+      std::vector<std::shared_ptr<const Answer<v1::AwaitTurnResponse>>> waits;
+      for (size_t i = 0; i < 9; ++i) {
+        v1::AwaitTurnRequest request;
+        request.set_topic(topics[i % 3]);
+        request.set_key("lock/");
+        waits.push_back(cluster.Send<v1::AwaitTurnResponse>(1, request));
+      }
+      cluster.RunFor(milliseconds(100));
+      EXPECT_EQ(cluster.Call(1, PutOf("a", "lock/", "holder", 600)).reason(), "OK");
+      std::multiset<std::string> causes;
+      for (const auto& wait : waits) causes.insert(CauseOf(*cluster.Await(wait).status));
+      holds = holds && causes.count("node_waiters") == 3 && causes.count("") == 6;
+      cluster.RunFor(seconds(1));
+    }
+    return holds;
+  });
 }
 
 }  // namespace

@@ -45,7 +45,7 @@ class BacklogTest : public testing::Test, public Clock {
     std::optional<absl::string_view> Header(absl::string_view) const override { return {}; }
     size_t HeaderCount(absl::string_view) const override { return 0; }
     const CallOrigin& origin() const override { return origin_; }
-    std::string RemoteAddress() const override { return ""; }
+    std::string RemoteAddress() const override { return connection; }
     bool IsStopping() const override { return false; }
     void AddTrailer(const char*, const std::string&) override {}
     void Keep(std::shared_ptr<void>) override {}
@@ -57,6 +57,7 @@ class BacklogTest : public testing::Test, public Clock {
     void Hold() override {}
     void Release() override {}
 
+    std::string connection;
     Duration in_socket{};
     std::optional<grpc::Status> end;
 
@@ -80,7 +81,7 @@ class BacklogTest : public testing::Test, public Clock {
         // A request has only its timeout, so the server misses the time in the socket.
         Call& call = calls_.emplace_back(*this, timeout.has_value() ? now_ + *timeout : kNever);
         call.in_socket = now_ - due;
-        backlog.Add(call, handler_);
+        backlog.Add(call, handler_, /*is_urgent=*/false);
         const size_t open = calls_.size() - FirstOpen();
         open_max_ = std::max(open_max_, open);
       }
@@ -113,17 +114,63 @@ class BacklogTest : public testing::Test, public Clock {
 
 TEST_F(BacklogTest, AnOverloadKeepsTheRateOfTimelyAnswers) {
   for (const Duration timeout : {seconds(1), seconds(5)}) {
-    for (const size_t calls_max : {size_t{500}, kAmple}) {
-      for (const int percent : {110, 150, 300}) {
-        calls_.clear();
-        ended_ = open_max_ = timely_ = 0;
-        const size_t capacity = static_cast<size_t>(10 * timeout / kCallCost);
-        Offer(capacity * static_cast<size_t>(percent) / 100, kCallCost * 100 / percent, timeout,
-              calls_max);
-        EXPECT_GE(timely_, capacity * 9 / 10) << percent << " %, " << calls_max << " places";
-        EXPECT_LE(open_max_, calls_max);
-      }
+    for (const int percent : {110, 150, 300}) {
+      calls_.clear();
+      ended_ = open_max_ = timely_ = 0;
+      const size_t capacity = static_cast<size_t>(10 * timeout / kCallCost);
+      Offer(capacity * static_cast<size_t>(percent) / 100, kCallCost * 100 / percent, timeout,
+            kAmple);
+      EXPECT_GE(timely_, capacity * 9 / 10) << percent << " %";
     }
+  }
+}
+
+TEST_F(BacklogTest, AFullBacklogStaysBoundedAndRefusesNothing) {
+  Offer(30'000, kCallCost * 10 / 11, seconds(1), 100);
+  EXPECT_LE(open_max_, 100u);
+  for (const Call& call : calls_)
+    ASSERT_NE(call.end->error_code(), grpc::StatusCode::RESOURCE_EXHAUSTED);
+}
+
+TEST_F(BacklogTest, CallsWithoutADeadlineOutvoteAFewLateOnes) {
+  CallBacklog backlog(*this, kAmple, [] {});
+  while (calls_.size() < 60'000) {
+    while (calls_.size() - FirstOpen() < 2'000) {
+      const MonoTime deadline = calls_.size() % 100 == 0 ? now_ + milliseconds(2'500) : kNever;
+      backlog.Add(calls_.emplace_back(*this, deadline), handler_, /*is_urgent=*/false);
+    }
+    backlog.Turn();
+  }
+  for (size_t i = 0; i < FirstOpen(); ++i) ASSERT_TRUE(calls_[i].end->ok()) << i;
+}
+
+TEST_F(BacklogTest, EachConnectionStartsAFewUrgentCallsBetweenTwoTurns) {
+  bool has_turn = false;
+  CallBacklog backlog(*this, kAmple, [&] { EXPECT_FALSE(std::exchange(has_turn, true)); });
+  const CallHandler handler = [](ServerCall& call) { call.Close(nullptr, grpc::Status::OK); };
+  // Returns how many have started at once.
+  const auto add = [&](int count, const std::string& connection, bool is_urgent) {
+    int started = 0;
+    for (int i = 0; i < count; ++i) {
+      Call& call = calls_.emplace_back(*this, kNever);
+      call.connection = connection;
+      backlog.Add(call, handler, is_urgent);
+      started += call.end.has_value();
+    }
+    return started;
+  };
+  ASSERT_EQ(add(CallBacklog::kCallsPerTurn, "reader", false), CallBacklog::kCallsPerTurn);
+  // Nothing waits yet, but only a turn clears the counts.
+  EXPECT_EQ(add(1, "early", true), 1);
+  EXPECT_TRUE(has_turn);
+  const size_t first_waiting = calls_.size();
+  ASSERT_EQ(add(1'000, "reader", false), 0);
+  for (size_t turn = 0; turn < 2; ++turn) {
+    EXPECT_EQ(add(10, "reader", true), CallBacklog::kUrgentCallsPerTurn);
+    EXPECT_EQ(add(10, "holder", true), CallBacklog::kUrgentCallsPerTurn);
+    has_turn = false;
+    backlog.Turn();
+    EXPECT_EQ(FirstOpen(), first_waiting + (turn + 1) * CallBacklog::kCallsPerTurn);
   }
 }
 
@@ -142,6 +189,7 @@ TEST_F(BacklogTest, ARefusalSaysThatNothingWasExecuted) {
   const google::rpc::Status status = RpcStatusOf(*refused->end);
   EXPECT_TRUE(HasReason(status, v1::ERROR_REASON_THROTTLED));
   EXPECT_EQ(MetadataText(status, kOutcomeKey), kOutcomeRefused);
+  EXPECT_EQ(MetadataText(status, "cause"), "call_backlog");
 }
 
 TEST_F(BacklogTest, ABurstThatFitsItsTimeoutLosesNoCall) {
@@ -159,7 +207,7 @@ TEST_F(BacklogTest, ASteadyQueueLosesOnlyTheCallsWhoseTimeoutIsTooShort) {
   while (calls_.size() < 60'000) {
     while (calls_.size() - FirstOpen() < 3'000) {
       const Duration timeout = seconds(calls_.size() % 10 == 0 ? 1 : 5);
-      backlog.Add(calls_.emplace_back(*this, now_ + timeout), handler_);
+      backlog.Add(calls_.emplace_back(*this, now_ + timeout), handler_, /*is_urgent=*/false);
     }
     backlog.Turn();
   }
@@ -171,7 +219,7 @@ TEST_F(BacklogTest, CallsWithShorterTimeoutsGetTheirShareOfAnOverload) {
   while (calls_.size() < 90'000) {
     for (int i = 0; i < CallBacklog::kCallsPerTurn * 3 / 2; ++i) {
       const Duration timeout = seconds(calls_.size() % 11 == 0 ? 1 : 5);
-      backlog.Add(calls_.emplace_back(*this, now_ + timeout), handler_);
+      backlog.Add(calls_.emplace_back(*this, now_ + timeout), handler_, /*is_urgent=*/false);
     }
     backlog.Turn();
   }
@@ -193,7 +241,8 @@ TEST_F(BacklogTest, ACallWhoseClientHasGoneDoesNotStart) {
 
 TEST_F(BacklogTest, AStoppingServerStartsAllCalls) {
   CallBacklog backlog(*this, kAmple, [] {});
-  for (int i = 0; i < 100; ++i) backlog.Add(calls_.emplace_back(*this, kNever), handler_);
+  for (int i = 0; i < 100; ++i)
+    backlog.Add(calls_.emplace_back(*this, kNever), handler_, /*is_urgent=*/false);
   EXPECT_EQ(timely_, size_t{CallBacklog::kCallsPerTurn});
   backlog.StartAll();
   EXPECT_EQ(timely_, 100u);

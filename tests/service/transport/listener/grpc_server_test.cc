@@ -1,4 +1,4 @@
-// The limit of gRPC's own memory.
+// The limit of gRPC's own memory, and the methods that wait in an overload.
 
 #include "service/transport/listener/grpc_server.h"
 
@@ -19,6 +19,21 @@ TEST(GrpcMemoryMaxTest, ItLiesBetweenTheBudgetAndTheLimitOfTheProcess) {
 
 TEST(GrpcMemoryMaxTest, ItIsNeverBelowTheBudget) {
   EXPECT_EQ(GrpcMemoryMax(800 * kMiB, 1'024 * kMiB), 800 * kMiB);
+}
+
+TEST(BacklogRuleTest, ReadIndexNeverWaitsAndRenewalsAreUrgent) {
+  for (const char* path : {"/quorum.v1.LogService/ListOffsets", "/quorum.v1.TurnService/AwaitTurn",
+                           "/quorum.v1.LeadService/Lead", "/grpc.health.v1.Health/Check"}) {
+    EXPECT_EQ(BacklogRuleOf(path), BacklogRule::kNeverWaits) << path;
+  }
+  for (const char* path : {"/quorum.v1.KeyService/Put", "/quorum.v1.KeyService/Txn",
+                           "/quorum.v1.CommitService/Commit"}) {
+    EXPECT_EQ(BacklogRuleOf(path), BacklogRule::kUrgent) << path;
+  }
+  for (const char* path : {"/quorum.v1.KeyService/Get", "/quorum.v1.LogService/Append",
+                           "/quorum.v1.HistoryService/History"}) {
+    EXPECT_EQ(BacklogRuleOf(path), BacklogRule::kWaits) << path;
+  }
 }
 
 }  // namespace
