@@ -17,7 +17,7 @@ public interface Producer extends AutoCloseable {
   /** Returns the writer of one partition. */
   Writer partition(int index);
 
-  /** Returns the writer of a key's partition. */
+  /** Returns the writer of a key's partition, under the topic's {@code key.partitioner}. */
   default Writer partitionFor(ByteString key) {
     return partition(QuorumClient.partitionOf(key, partitions()));
   }

@@ -45,7 +45,10 @@ public interface QuorumClient extends AutoCloseable {
     return new Builder(Addresses.parse(bootstrap));
   }
 
-  /** Returns the partition to which a producer sends a key. Kafka's Java client agrees. */
+  /**
+   * Returns the partition to which a producer sends a key. Kafka's Java client agrees. On a topic
+   * with {@code key.partitioner=prefix}, pass only the key's first component, such as its tenant.
+   */
   static int partitionOf(ByteString key, int partitions) {
     return Partitioner.partitionOf(requireNonNull(key, "key"), partitions);
   }

@@ -1,6 +1,9 @@
 package io.quorum.client;
 
+import com.google.protobuf.ByteString;
+import io.quorum.client.internal.Checks;
 import java.time.Duration;
+import java.util.Optional;
 
 /**
  * One member's ownership of one partition. A shard ends once, and its function must then return.
@@ -23,6 +26,56 @@ public interface Shard extends Writer {
    * @throws IllegalStateException if the member has the option {@code noTable}
    */
   TableView table();
+
+  /**
+   * Sets a key, and waits for the commit. <b>It overwrites the changes of other writers</b>,
+   * because fencing stops only earlier owners. Use {@link #compareAndSet} if others write the key.
+   */
+  @Override
+  default Committed put(ByteString key, ByteString value) {
+    return Writer.super.put(key, value);
+  }
+
+  /**
+   * Sets a key if it still has the value {@code old}, and if this member still owns the shard. A
+   * value that has changed and changed back passes. Elections and writes of other keys cause no
+   * conflict. A conflict does not end the shard, even with {@code stopAtFailure}.
+   *
+   * @param old the result of {@code table().get(key)}, which is empty if the key is absent
+   * @param also further records with keys for the same batch, which have no condition
+   * @throws ConflictException if nothing was written; the table has the other value, so decide
+   *     again
+   * @throws UnknownOutcomeException if the update may still commit; the shard is then lost
+   * @throws IllegalStateException if the member has the option {@code noTable}
+   */
+  default Committed compareAndSet(
+      ByteString key, Optional<ByteString> old, ByteString value, NewRecord... also) {
+    // The default keeps older implementations compiling.
+    throw new UnsupportedOperationException(getClass().getName() + " has no compareAndSet");
+  }
+
+  /** Compares and sets a key in UTF-8. */
+  default Committed compareAndSet(
+      String key, Optional<ByteString> old, ByteString value, NewRecord... also) {
+    return compareAndSet(Checks.utf8("key", key), old, value, also);
+  }
+
+  /** Compares and sets a key to a value, both in UTF-8. */
+  default Committed compareAndSet(
+      String key, Optional<ByteString> old, String value, NewRecord... also) {
+    return compareAndSet(key, old, Checks.utf8("value", value), also);
+  }
+
+  /** Acts like {@link #compareAndSet}, with a tombstone for the key. */
+  default Committed compareAndDelete(ByteString key, Optional<ByteString> old, NewRecord... also) {
+    // The default keeps older implementations compiling.
+    throw new UnsupportedOperationException(getClass().getName() + " has no compareAndDelete");
+  }
+
+  /** Compares and deletes a key in UTF-8. */
+  default Committed compareAndDelete(String key, Optional<ByteString> old, NewRecord... also) {
+    return compareAndDelete(Checks.utf8("key", key), old, also);
+  }
 
   /**
    * Returns whether the shard lives and the member's lease holds. This reads the clock, so it is

@@ -5,6 +5,7 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import com.google.protobuf.ByteString;
 import io.grpc.Status;
+import io.quorum.client.NewRecord;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -46,6 +47,14 @@ public final class Checks {
       throw new IllegalArgumentException("ttl must be from 1 s to 24 h, but is " + ttl);
     }
     return ttl;
+  }
+
+  static ByteString keyOfAlso(NewRecord record) {
+    ByteString key = requireNonNull(record, "a record of also").key();
+    if (key == null) {
+      throw new IllegalArgumentException("each record of also needs a key");
+    }
+    return key;
   }
 
   static void requestSize(String what, long bytes) {

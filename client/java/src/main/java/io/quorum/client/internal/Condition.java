@@ -8,6 +8,11 @@ import io.quorum.v1.AppendBatchRequest;
  * @param leaderEpoch 0 for any epoch
  */
 record Condition(long expectedOffset, boolean sameKeys, long leaderEpoch) {
+  /** Whether a refusal with this reason says that the condition is false. */
+  static boolean isUnmet(String reason) {
+    return reason.equals("OFFSET_MISMATCH") || reason.equals("FENCED_LEADER_EPOCH");
+  }
+
   void addTo(AppendBatchRequest.Partition.Builder entry) {
     entry.setExpectedOffset(expectedOffset).setSameKeys(sameKeys);
     if (leaderEpoch != 0) {

@@ -57,7 +57,7 @@ record Failure(
           Status.Code.INTERNAL,
           Status.Code.UNKNOWN);
   private static final Set<String> RETRY_LATER =
-      Set.of("THROTTLED", "STORAGE_FULL", "CREDENTIAL_EXPIRED", "PARTITION_CREATING");
+      Set.of("THROTTLED", "STORAGE_FULL", "CREDENTIAL_EXPIRED");
   private static final Set<String> RETRY_ELSEWHERE =
       Set.of(
           "NOT_LEADER",
@@ -198,6 +198,10 @@ record Failure(
 
   /** Returns a number of the metadata, or -1. */
   long number(String key) {
+    return number(metadata, key);
+  }
+
+  static long number(Map<String, String> metadata, String key) {
     String text = metadata.getOrDefault(key, "");
     return text.matches("\\d{1,18}") ? Long.parseLong(text) : -1;
   }

@@ -49,6 +49,7 @@ final class KeyWriter {
             txn.getPutsCount() > 0
                 ? txn.getPuts(0).getBinaryKey()
                 : txn.getDeletes(0).getBinaryKey();
+        // With key.partitioner=prefix this may be another partition, so nodes ignore its offset.
         partition = Partitioner.partitionOf(key, partitions);
       }
       return written.getOrDefault(partition, KeyEntry.getDefaultInstance());

@@ -27,7 +27,7 @@ final class Keys {
       TopicDescription described =
           Requests.describeTopic(cluster, topic).await(timeoutMs).getTopic();
       hashedOver = described.getPartitionCount();
-      request.setPartition(Partitioner.partitionOf(key, hashedOver));
+      request.setPartition(Partitioner.partitionIn(described, key, hashedOver));
       // The number of partitions is valid only for this id.
       request.setTopicId(described.getTopicId());
     }

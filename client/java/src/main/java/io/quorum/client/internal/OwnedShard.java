@@ -2,11 +2,11 @@ package io.quorum.client.internal;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.protobuf.ByteString;
 import io.grpc.Status;
 import io.quorum.client.Committed;
 import io.quorum.client.NewRecord;
 import io.quorum.client.Shard;
-import io.quorum.client.TableView;
 import io.quorum.client.Token;
 import io.quorum.client.Writer;
 import io.quorum.v1.Holding;
@@ -16,6 +16,7 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
@@ -47,7 +48,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   private final @Nullable TableReader table;
   private final AppendBuffer buffer = new AppendBuffer(BUFFER_BYTES);
   private final Sequencer sequencer;
-  private final Writer writer;
+  private final PartitionWriter writer;
   private final CountDownLatch end = new CountDownLatch(1);
   // The committed appends that the table does not show yet, in order.
   private final Deque<Append> unshown = new ArrayDeque<>();
@@ -225,7 +226,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   }
 
   @Override
-  public TableView table() {
+  public TableReader table() {
     if (table == null) {
       throw new IllegalStateException("the shard has no table, because the member has noTable");
     }
@@ -261,6 +262,17 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   @Override
   public Committed appendIf(long expectedOffset, List<NewRecord> records) {
     return writer.appendIf(expectedOffset, records);
+  }
+
+  @Override
+  public Committed compareAndSet(
+      ByteString key, Optional<ByteString> old, ByteString value, NewRecord... also) {
+    return new ShardUpdate(table(), writer).run(old, NewRecord.of(key, value), also);
+  }
+
+  @Override
+  public Committed compareAndDelete(ByteString key, Optional<ByteString> old, NewRecord... also) {
+    return new ShardUpdate(table(), writer).run(old, NewRecord.tombstone(key), also);
   }
 
   @Override

@@ -1,6 +1,7 @@
 package io.quorum.client.internal;
 
 import com.google.protobuf.ByteString;
+import io.quorum.v1.TopicDescription;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 
@@ -10,6 +11,21 @@ public final class Partitioner {
   private static final int FACTOR = 0x5bd1e995;
 
   private Partitioner() {}
+
+  /** Returns the partition of a key under the topic's {@code key.partitioner}. */
+  static int partitionIn(TopicDescription topic, ByteString key, int partitions) {
+    boolean byPrefix = topic.getConfigOrDefault("key.partitioner", "").equals("prefix");
+    return partitionOf(byPrefix ? firstComponent(key) : key, partitions);
+  }
+
+  private static ByteString firstComponent(ByteString key) {
+    for (int i = 1; i < key.size(); i++) {
+      if (key.byteAt(i) == '/') {
+        return key.substring(0, i);
+      }
+    }
+    return key;
+  }
 
   public static int partitionOf(ByteString key, int partitions) {
     Checks.atLeast("partitions", partitions, 1);

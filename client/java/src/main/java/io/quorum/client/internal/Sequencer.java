@@ -109,7 +109,7 @@ final class Sequencer {
       return;
     }
     if (stopsAtFailure) {
-      append.beforeFailure = this::stopAt;
+      append.beforeFailure = failure -> stopAt(append, failure);
     }
     append.timer.set(append.deadline - Time.now(), () -> abandon(append, retry.timeout()));
     queue.add(append);
@@ -171,11 +171,17 @@ final class Sequencer {
   }
 
   /** Lets no append pass one that has failed. */
-  private void stopAt(Failure failure) {
+  private void stopAt(Append append, Failure failure) {
+    // A shard's compare-and-set judges such a refusal itself.
+    boolean unmet =
+        append.condition != null
+            && append.condition.sameKeys()
+            && failure.effect() == Failure.Effect.REFUSED
+            && Condition.isUnmet(failure.reason());
     if (owner == null) {
       String text = "the writer of " + place + " has stopped at an earlier failure: " + failure;
       queue.stop(Failure.local(Status.Code.FAILED_PRECONDITION, "", text));
-    } else if (closed == null) {
+    } else if (closed == null && !unmet && !cluster.isClosed()) {
       owner.onFatal(failure);
       close(failure);
     }

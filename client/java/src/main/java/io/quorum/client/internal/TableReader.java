@@ -89,7 +89,7 @@ class TableReader implements TableView {
 
   /** Whether {@code awaitChange} must return false. */
   boolean isOver() {
-    return ended != null;
+    return hasEnded();
   }
 
   private void reach(Position end, long deadline) {
@@ -102,7 +102,7 @@ class TableReader implements TableView {
     try {
       while (true) {
         long waitNanos = MILLISECONDS.toNanos(Math.min(Call.LATE_MS, deadline - Time.now()));
-        Position at = feed.rows.await(reached.or(any -> ended != null), waitNanos);
+        Position at = feed.rows.await(reached.or(any -> hasEnded()), waitNanos);
         if (at.topicId() != 0 && end.topicId() != 0 && at.topicId() != end.topicId()) {
           String text = "the topic " + feed.place.topic() + " was replaced; open a new table";
           throw Failure.local(Status.Code.FAILED_PRECONDITION, "TOPIC_REPLACED", text).toRefusal();
@@ -125,7 +125,11 @@ class TableReader implements TableView {
     }
   }
 
-  private void checkOpen() {
+  final boolean hasEnded() {
+    return ended != null;
+  }
+
+  final void checkOpen() {
     Failure cause = ended;
     if (cause != null) {
       throw cause.toRefusal();

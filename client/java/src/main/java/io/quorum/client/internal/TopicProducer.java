@@ -57,7 +57,7 @@ final class TopicProducer implements Producer, Resource {
   @Override
   public Writer partitionFor(ByteString key) {
     hashesKeys = true;
-    return Producer.super.partitionFor(key);
+    return writer(Partitioner.partitionIn(topic, requireNonNull(key, "key"), partitions()));
   }
 
   @Override
@@ -110,12 +110,9 @@ final class TopicProducer implements Producer, Resource {
   }
 
   private void checkAlso(KeyState state, NewRecord record) {
-    ByteString key = requireNonNull(record, "a record of also").key();
-    if (key == null) {
-      throw new IllegalArgumentException("each record of also needs a key");
-    }
+    ByteString key = Checks.keyOfAlso(record);
     if (state instanceof Values.Key read && read.hashedOver() > 0) {
-      int home = Partitioner.partitionOf(key, read.hashedOver());
+      int home = Partitioner.partitionIn(topic, key, read.hashedOver());
       if (home != state.partition() && !warnedOfAlso.getAndSet(true)) {
         Log.write(
             Level.WARNING,
@@ -146,8 +143,7 @@ final class TopicProducer implements Producer, Resource {
       return writer(state.partition())
           .appendAndWait(new Condition(read.offset(), true, read.lastEpoch()), records);
     } catch (RefusedException e) {
-      boolean unmet =
-          e.reason().equals("OFFSET_MISMATCH") || e.reason().equals("FENCED_LEADER_EPOCH");
+      boolean unmet = Condition.isUnmet(e.reason());
       String message = requireNonNull(e.getMessage());
       throw unmet ? new ConflictException(message, e.code(), e.reason(), e.metadata()) : e;
     }

@@ -1,0 +1,136 @@
+package io.quorum.client;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import com.google.protobuf.ByteString;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
+
+/** Keys, owners and the prefix partitioner together, on a real node. */
+@EnabledIfEnvironmentVariable(named = "QUORUMD", matches = ".+")
+class ControlPlaneTest extends DevNodeFixture {
+  @Test
+  void ownerAndApiLoseNoIncrement() throws Exception {
+    create(1, "murmur2");
+    Shard shard = own();
+    KV kv = client.kv(topic);
+    kv.put("n", "0");
+    shard.table().sync();
+    var api =
+        CompletableFuture.runAsync(
+            () ->
+                incrementFiftyTimes(
+                    () -> {
+                      ByteString old = kv.get("n").orElseThrow().value();
+                      kv.put("n", next(old), WriteOptions.builder().ifValue(old).build());
+                    }));
+    incrementFiftyTimes(
+        () -> {
+          Optional<ByteString> old = shard.table().get("n");
+          shard.compareAndSet("n", old, next(old.orElseThrow()));
+        });
+    api.get();
+    assertEquals("100", kv.get("n").orElseThrow().value().toStringUtf8());
+    assertTrue(shard.held());
+  }
+
+  @Test
+  void busyPartitionCausesNoConflict() throws Exception {
+    create(1, "murmur2");
+    Shard shard = own();
+    var done = new AtomicBoolean();
+    var busy =
+        CompletableFuture.runAsync(
+            () -> {
+              do {
+                client.kv(topic).put("noise", "x");
+              } while (!done.get());
+            });
+    try {
+      shard.compareAndSet("n", Optional.empty(), "0");
+      for (int i = 0; i < 50; i++) {
+        shard.compareAndSet("n", value("" + i), "" + (i + 1));
+      }
+    } finally {
+      done.set(true);
+    }
+    busy.get();
+    shard.compareAndDelete("n", value("50"), NewRecord.of("noise", "mine"));
+    assertEquals(
+        List.of(Optional.empty(), value("mine")),
+        List.of(shard.table().get("n"), shard.table().get("noise")));
+    var keyless = NewRecord.ofValue(ByteString.EMPTY);
+    assertThrows(
+        IllegalArgumentException.class,
+        () -> shard.compareAndSet("n", Optional.empty(), "", keyless));
+  }
+
+  @Test
+  void replacedOwnerIsFenced() throws Exception {
+    create(1, "murmur2");
+    Shard replaced = own();
+    Shard successor = own();
+    assertThrows(FencedException.class, () -> replaced.compareAndSet("k", Optional.empty(), "old"));
+    successor.compareAndSet("k", Optional.empty(), "new");
+    assertEquals(value("new"), client.get(topic, "k").value());
+  }
+
+  @Test
+  void producerGetAndKvAgreeOnPartitionOfTenant() {
+    create(8, "prefix");
+    try (var log = new CapturedLog("a key of also");
+        Producer producer = client.producer(topic)) {
+      for (String key : List.of("acme", "acme/a", "acme/b/status", "acme/c")) {
+        assertEquals(QuorumClient.partitionOf("acme", 8), producer.put(key, "1").partition());
+        assertEquals(value("1"), client.get(topic, key).value());
+        client.kv(topic).put(key, "2");
+      }
+      KeyState state = client.get(topic, "acme/a");
+      producer.compareAndSet(state, "3", NewRecord.of("acme/b/status", "3"));
+      assertEquals(value("3"), client.get(topic, "acme/b/status").value());
+      // This waits for the log.
+      client.close();
+      assertEquals(List.of(), log.rest());
+    }
+  }
+
+  private void create(int partitions, String partitioner) {
+    var config = new HashMap<>(Map.of("cleanup.policy", "compact", "lead.timeout.ms", "120000"));
+    config.put("key.partitioner", partitioner);
+    client.createTopic(topic, partitions, config);
+  }
+
+  private Shard own() throws Exception {
+    var granted = new CompletableFuture<Shard>();
+    var options = LeadOptions.builder().member("owner").stopAtFailure(true).build();
+    var unused = client.lead(topic, options, granted::complete);
+    return granted.get();
+  }
+
+  private static void incrementFiftyTimes(Runnable increment) {
+    for (int done = 0; done < 50; ) {
+      try {
+        increment.run();
+        done++;
+      } catch (ConflictException expected) {
+        // The other writer was first.
+      }
+    }
+  }
+
+  private static String next(ByteString number) {
+    return Integer.toString(Integer.parseInt(number.toStringUtf8()) + 1);
+  }
+
+  private static Optional<ByteString> value(String text) {
+    return Optional.of(ByteString.copyFromUtf8(text));
+  }
+}
