@@ -77,6 +77,39 @@ class RewriteTest(BackupCase):
         wait_until("a compaction", compacted)
         self.assertEqual(self.ctl("table t:0"), table)
 
+    def test_a_group_that_is_carried_over_handles_each_record_once(self) -> None:
+        """Follows docs/consume.md, "Carry a group over a restore"."""
+        def append(values: range) -> list[str]:
+            lines = [f"k{value % 16}:{value}" for value in values]
+            self.ctl("append t -K :", "\n".join(lines).encode())
+            return [str(value) for value in values]
+
+        def consume(topic: str, group: str) -> list[str]:
+            options = f"--group={group} --create --until-end -o raw"
+            return self.ctl(f"consume {topic} {options} -- cat").split()
+
+        self.ctl("topic create t --partitions=2")
+        handled = append(range(40))
+        for group in ("renamed", "replaced"):
+            self.assertCountEqual(consume("t", group), handled)
+        waiting = append(range(40, 100))
+        self.ctl("backup t --to=before")
+        self.ctl("rewrite t --from=before --to=after --partitions=6")
+        for group, topic, option in (("renamed", "wide", "--as=wide"),
+                                     ("replaced", "t", "--replace")):
+            restored = json.loads(self.ctl(f"restore t --from=after {option} -o json"))
+            old = [json.loads(self.ctl(f"get {group}:{index} t")) for index in range(2)]
+            self.ctl(f"topic alter {group} --partitions=6 --force")
+            for index in range(6):
+                position = old[index % 2] | {"topicId": restored["topicId"]}
+                self.ctl(f"put {group}:{index} {topic} --value-file=-",
+                         json.dumps(position).encode())
+            # The sort is stable, so this also compares the order of each key's records.
+            self.assertEqual(*(sorted(values, key=lambda value: int(value) % 16)
+                               for values in (consume(topic, group), waiting)))
+            self.ctl(f"append {topic}:5 new")
+            self.assertEqual(consume(topic, group), ["new"])
+
     def test_a_refusal_writes_nothing(self) -> None:
         self.ctl("topic create t --partitions=2")
         self.ctl("append t:0 keyless")

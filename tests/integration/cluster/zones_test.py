@@ -1,5 +1,6 @@
 """A cluster regains its tolerance of a zone's loss, and reports the partitions that lack it.
-Shrinking warns before it gives up a zone, and leaves nothing behind.
+Shrinking warns before it gives up a zone, and leaves nothing behind. A removed node's id can join
+again.
 
 usage: zones_test.py QUORUMD QUORUMCTL
 """
@@ -15,7 +16,7 @@ from pathlib import Path
 
 import case_report
 import generated_stubs
-from local_cluster import QUICK, free_port, wait_until
+from local_cluster import QUICK, WAIT_SECONDS, free_port, wait_until
 from metered_cluster import MeteredCluster
 from quorumctl_case import QUORUMCTL, QUORUMD
 
@@ -163,6 +164,58 @@ class ShrinkTest(ZonesCase):
         cluster.await_ready(drained)
         self.resize(4)
         cluster.ctl(f"quorum alter logs:0 --nodes=1,2,{drained} --wait")
+
+
+class RemovedIdTest(ZonesCase):
+    """A new directory takes the id of a removed node at once, and the old one stays out."""
+
+    def setUp(self) -> None:
+        self.start("aaaa", "--replace-after-ms=1h", "--move-after-ms=0", "--balance-after-ms=0")
+        self.cluster.ctl("append orders:0 before")
+
+    def rejoin(self, node: int) -> None:
+        cluster = self.cluster
+        old = cluster.data(node).rename(cluster.disk(node) / "old")
+        cluster.join_with_empty_disk(node)
+        cluster.await_ready(node)
+        self.check_leads_with_all_records(node)
+
+        cluster.terminate(node)
+        new = cluster.data(node).rename(cluster.disk(node) / "new")
+        old.rename(cluster.data(node))
+        cluster.start_node(node)
+        self.assertNotEqual(cluster.processes[node].wait(WAIT_SECONDS), 0)
+        del cluster.processes[node]
+        self.assertRegex(Path(cluster.log(node)).read_text(), "reason=FENCED.* was removed")
+        cluster.data(node).rename(old)
+        new.rename(cluster.data(node))
+        cluster.start()
+        self.check_leads_with_all_records(node)
+
+    def check_leads_with_all_records(self, node: int) -> None:
+        self.cluster.ctl(f"quorum alter orders:0 --nodes={node},1,2 --wait")
+
+        def leads() -> bool:
+            self.cluster.ctl(f"elect orders:0 --to={node}", check=False)
+            return self.cluster.leader("orders", 0)[0] == node
+
+        wait_until(f"node {node} leads", leads, pause=0.5)
+        self.assertEqual(self.cluster.ctl("read orders:0 --linearizable -o raw"), "before\n")
+
+    def test_the_id_of_a_drained_node_takes_replicas_again(self) -> None:
+        self.add_node_4()
+        self.check_leads_with_all_records(4)
+        self.cluster.ctl("node drain 4 --wait")
+        self.cluster.terminate(4)
+        self.cluster.ctl("node remove 4")
+        self.rejoin(4)
+
+    def test_the_id_of_a_lost_voter_takes_its_place_again(self) -> None:
+        self.cluster.kill(3)
+        # The controller refuses this while it counts the node as live.
+        wait_until("node 3 is removed", lambda: self.cluster.ctl("node remove 3 --lost", False),
+                   pause=0.5)
+        self.rejoin(3)
 
 
 if __name__ == "__main__":

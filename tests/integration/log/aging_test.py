@@ -7,6 +7,7 @@ With OLD_QUORUMD, of an earlier release, that program fills the disk, and QUORUM
 """
 
 import itertools
+import json
 import os
 import sys
 import tempfile
@@ -121,6 +122,31 @@ class AgingTest(NodeCase):
         self.fill_with_four_topics()
         self.cluster.ctl("topic delete largest")
         self.await_append(request("b", 1, 1))
+
+    def test_a_partial_trim_frees_records_that_were_written_without_a_policy(self) -> None:
+        self.create("orders", 1)
+        # The trim leaves about 20 records, and two segments of 64 MiB lie wholly below them.
+        for number in range(315):
+            self.writer.append(request("orders", 1, MIB // 2, b"%d" % number))
+        # The points must survive a restart, which also moves the WAL into tables.
+        self.restart()
+        self.leave_room(-MIB)
+        wait_until("STORAGE_FULL", lambda: not self.writer.fits(request("orders", 1, 1, b"probe")))
+
+        def records() -> list[dict[str, str]]:
+            lines = self.cluster.ctl(f"tail orders:0 --from={start} --max=20 -o json")
+            return list(map(json.loads, lines.splitlines()))
+
+        first = json.loads(self.cluster.ctl("tail orders:0 --from=earliest --max=1 -o json"))
+        start = int(first["offset"]) + 290
+        kept = records()
+        self.cluster.ctl("topic alter orders --config=cleanup.policy=delete")
+        self.cluster.ctl(f"topic trim orders:0 --before={start}")
+        self.await_append(request("orders", 1, 1))
+        self.restart()
+        offsets = json.loads(self.cluster.ctl("offsets orders:0 -o json"))
+        self.assertEqual(int(offsets["earliestOffset"]), start)
+        self.assertTrue(len(kept) == 20 and records() == kept)
 
     def test_memory_does_not_multiply_producers_by_points(self):
         partitions, producers = 50, 300
