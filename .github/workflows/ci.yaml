@@ -30,11 +30,11 @@ jobs:
           - name: sanitize
             command: ./dev sanitize
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # Lint asks the history which files are new.
           fetch-depth: 0
-      - uses: actions/cache@v4
+      - uses: actions/cache@v6
         with:
           path: ~/.cache/quorum-bazel
           key: ${{ matrix.name }}-${{ hashFiles('third_party/toolchain/cxx.lock') }}-${{ github.sha }}
