@@ -22,6 +22,12 @@ tuning: default
 #   are also empty after a power cut from which one machine does not return. Needs version 0.6.0.
 readiness: default
 
+# RollingUpdate: a change of the pods replaces them. From Kubernetes 1.37 on, it stops all unready
+#   pods at once, even if they serve.
+# OnDelete: a pod changes only when you delete it. Use this during a repair. Set it back once all
+#   pods are ready, because `kubectl rollout status` refuses it.
+updateStrategy: RollingUpdate
+
 # The client Services: the headless NAME, and NAME-any with its cluster IP.
 service:
   # Whether they list unready pods. A pod that starts while another is down is unready, but serves.
@@ -78,6 +84,8 @@ storage:
 #   - name: cfg
 #     config: {cleanup.policy: compact, key.partitioner: murmur2, segment.bytes: 4MiB, history.ms: 1d}
 # For TTLs and locks, use another topic like cfg, with `key.leases: true` and without history.ms.
+# `key.partitioner: prefix` keeps keys with the same first component in one partition, and
+# `deletion.protection: true` refuses to delete or replace a topic. Both need format level 7.
 # The Job refuses a changed `partitions` or `replicas`: raise those with `quorumctl topic alter`,
 # and then update the file.
 topics: []

@@ -33,6 +33,8 @@ WRONG = [
     ("profile", {"profile": "tiny"}),
     ("tuning", {"tuning": "zone"}),
     ("readiness", {"readiness": "strict"}),
+    ("updateStrategy", {"updateStrategy": "Recreate"}),
+    ("updateStrategy", {"updateStrategy": {"type": "OnDelete"}}),
     ("service/unreadyPods", {"service": {"unreadyPods": True}}),
     ("service/tcp", {"service": {"tcp": "yes"}}),
     ("tableMemory", {"tableMemory": "256m"}),
@@ -53,7 +55,8 @@ WRONG = [
     ("retension.ms", {"topics": [{"name": "a", "config": {"retension.ms": "7d"}}]}),
     ("retention.ms", {"topics": [{"name": "a", "config": {"retention.ms": "banana"}}]}),
     *((name, {"topics": [{"name": "a", "config": {name: value}}]})
-      for name, value in (("history.ms", "1MiB"), ("history.ms", -1), ("history.bytes", "-1"))),
+      for name, value in (("history.ms", "1MiB"), ("history.ms", -1), ("history.bytes", "-1"),
+                          ("key.partitioner", "suffix"), ("deletion.protection", "yes"))),
     ("cleanup.policy", {"topics": [{"name": "a", "config": {"cleanup.policy": "delet"}}]}),
     ("resources.limits.memory", {"resources": {"limits": {"memory": "512m"}}}),
     ("drainTimeout", {"drainTimeout": "48h"}),
@@ -307,6 +310,13 @@ class ChartTest(unittest.TestCase):
     def test_scaling_leaves_the_pods_as_they_are(self) -> None:
         self.assertEqual(node_pod({"replicas": 3}), node_pod({"replicas": 7}))
 
+    def test_on_delete_changes_only_the_strategy_and_so_restarts_no_pod(self) -> None:
+        wanted = render(EVERYTHING)
+        spec = wanted["StatefulSet", "quorum"]["spec"]
+        self.assertEqual(spec["updateStrategy"], {"type": "RollingUpdate"})
+        spec["updateStrategy"] = {"type": "OnDelete"}
+        self.assertEqual(render(EVERYTHING | {"updateStrategy": "OnDelete"}), wanted)
+
     def test_backups_of_each_minute_neither_overlap_nor_pile_up(self) -> None:
         values = {"backup": {"enabled": True, "schedule": "* * * * *", "keep": 60}}
         objects = render(values)
@@ -340,8 +350,9 @@ class ChartTest(unittest.TestCase):
         page = (manual.ROOT / "docs/reference.md").read_text()
         defaults = dict(re.findall(r"(?m)^\| `(\w+\.[\w.]+)` \| `(\S+)` \|", page))
         self.assertLessEqual({"cleanup.policy", "key.leases"}, set(defaults))
-        for config in defaults, {"key.partitioner": "murmur2", "key.leases": "true",
-                                 "history.ms": "1d", "history.bytes": "64MiB"}:
+        keys = {"key.partitioner": "murmur2", "key.leases": "true", "history.ms": "1d",
+                "history.bytes": "64MiB"}
+        for config in defaults, keys, {"key.partitioner": "prefix", "deletion.protection": "true"}:
             unquoted = {name: yaml.safe_load(value) for name, value in config.items()}
             for written in config, unquoted:
                 objects = render({"topics": [{"name": "a", "config": written}]})
@@ -423,7 +434,7 @@ class TuningTest(unittest.TestCase):
         self.assertEqual(self.flags({"tuning": "regions", "extraFlags": [flag]})[1:], [flag])
 
     def test_the_values_of_an_older_chart_mean_the_default(self) -> None:
-        self.assertEqual(render({"tuning": None, "service": None}), render({}))
+        self.assertEqual(render(dict.fromkeys(("tuning", "service", "updateStrategy"))), render({}))
 
     def test_pods_and_replicas_spread_over_the_same_label(self) -> None:
         for tuning in ("zones", "regions"):

@@ -13,7 +13,7 @@ spec:
   ordinals: {start: 1}
   # A pod becomes ready only with a majority, so no pod may wait for another to be ready.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  updateStrategy: {type: {{ .Values.updateStrategy | default "RollingUpdate" }}}
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels: {{- include "quorum.selector" . | nindent 6 }}
