@@ -19,7 +19,7 @@ slow one behind a `QueueHandler`.
 """
 
 from . import aio
-from ._consumer import Batch
+from ._consume_values import Batch
 from ._credentials import Pem
 from ._errors import (
     ConflictError,

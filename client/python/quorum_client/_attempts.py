@@ -98,6 +98,7 @@ class Attempts:
         self.may_repeat = kind is not Kind.CHANGE
         self.patience = Patience()
         self.failures = 0
+        self.last_failure: Failure | None = None
         # True while an attempt is on its way.
         self.sending = False
 
@@ -135,6 +136,7 @@ class Attempts:
         """Counts a failed attempt, without judging whether another may follow."""
         self.sending = False
         self.failures += 1
+        self.last_failure = failure
         self._indeterminate |= not self._proves_no_change(failure)
         if failure.reason:
             self._last_node_error = failure

@@ -8,6 +8,7 @@ room leaves the stream, and returns at its position. The node has then sent some
 import asyncio
 import bisect
 import itertools
+from collections.abc import Callable
 
 import grpc
 
@@ -53,8 +54,12 @@ class Backlog:
             has a record or has caught up, because an earlier one may lie before a reset.
     """
 
-    def __init__(self, intake: Intake, cursor: Cursor, end: int | None) -> None:
-        """`end`: records from this offset on are left out."""
+    def __init__(
+        self, intake: Intake, cursor: Cursor, end: int | None, on_skip: Callable[[int], None] | None
+    ) -> None:
+        """`end`: records from this offset on are left out. `on_skip`: a snapshot before the start
+        is skipped, because it holds state instead of changes, and this function gets its end."""
+        self._on_skip = on_skip
         self._intake = intake
         self._cursor = cursor
         self._end = end
@@ -69,6 +74,10 @@ class Backlog:
         self._error: QuorumError | None = None
         self._changed = asyncio.Event()
         self._review()
+
+    @property
+    def topic_id(self) -> int | None:
+        return self._cursor.topic_id
 
     async def await_start(self) -> Position:
         while self.start is None:
@@ -125,6 +134,9 @@ class Backlog:
         had_room, count = self._has_room(), len(self._records)
         try:
             for event in events:
+                if isinstance(event, Reset) and event.snapshot and not self.start and self._on_skip:
+                    self._on_skip(event.offset)
+                    return self._reopen_at(event.offset)
                 self._accept(event)
         except QuorumError as error:
             self._error, self._over = error, True
@@ -135,6 +147,12 @@ class Backlog:
             self._error, self._over = None, True
         if not had_room and len(self._records) > count:
             self._leave_stream()
+        self._review()
+
+    def _reopen_at(self, offset: int) -> None:
+        self._leave_stream()
+        old, start = self._cursor, Position(offset, None, self.topic_id)
+        self._cursor, self._place = Cursor(old.topic, old.partition, start, True), Place(start)
         self._review()
 
     def _accept(self, event: Event | Position) -> None:

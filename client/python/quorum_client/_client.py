@@ -22,6 +22,7 @@ from ._owners import describe_owners, watch_owners
 from ._producer import ProducerCore
 from ._reader import Reader
 from ._rows import Rows
+from ._stalls import warning_of_stalls
 from ._table import TableCore
 from ._tail_many import ManyCore, Starts
 from ._turns import Lines
@@ -286,6 +287,10 @@ class ClientCore:
         if options.append_timeout is None:
             options = dataclasses.replace(options, append_timeout=self._given_timeout)
         return Member(self.nodes, options, work, self.timeout)
+
+    async def lead(self, member: Member) -> BaseException | None:
+        with warning_of_stalls(member.name, member.stalls):
+            return await self.run_member(member)
 
     async def run_member(self, member: Member) -> BaseException | None:
         self._check_open()

@@ -49,6 +49,8 @@ class Cursor:
         self._start = log_pb2.TailRequest(
             topic=check_text("topic", topic), partition=check_partition(partition)
         )
+        self.topic = topic
+        self.partition = partition
         self._follow = follow
         self._topic_id: int | None = None
         # None until a node has named the start. Inside a snapshot, the position before it.

@@ -17,6 +17,7 @@ from ._errors import Failure, QuorumError
 from ._link import TAIL_MANY, Link
 from ._nodes import Nodes
 from ._patience import Patience, is_behind
+from ._stalls import Stalls
 from ._v1.log_pb2 import TailManyRequest, TailManyResponse, TailResponse
 from ._values import Event, Position
 
@@ -39,6 +40,8 @@ class Feed:
     live: bool = False
     place: "tuple[_Stream, int] | None" = None
     attempts: Attempts | None = None
+    # The reason why no records can come now.
+    stall: str | None = None
 
     def suspect(self) -> None:
         """Probes the node, because a caller waits for records that are committed."""
@@ -94,6 +97,11 @@ class Feeds:
         while self._streams:
             self._streams.popitem()[1].duplex.close()
         return [task for task in self._tasks if task.cancel()]
+
+    def stalls(self) -> Stalls:
+        """A stream that is not read may hold the news that a stall is over."""
+        stalled = [feed for feed in self._feeds if feed.stall and self.wanted.is_set()]
+        return {one: f"{one.cursor.topic}:{one.cursor.partition}: {one.stall}" for one in stalled}
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         task = asyncio.create_task(work)
@@ -179,11 +187,14 @@ class Feeds:
         events = feed.cursor.accept(message)
         self._worked = True
         if not message.progress.HasField("stalled"):
-            feed.live, feed.attempts = True, None
+            feed.live, feed.attempts, feed.stall = True, None, None
             feed.caught_up |= _is_at_end(message)
-        elif feed.attempts is not None:
-            # A feed outlasts any time without a leader, but keeps its back-off meanwhile.
-            feed.attempts.restart(self._timeout)
+        else:
+            info = message.progress.stalled
+            feed.stall = f"{info.reason}: {info.metadata.get('stalled', 'the replica is stalled')}"
+            if feed.attempts is not None:
+                # A feed outlasts any time without a leader, but keeps its back-off meanwhile.
+                feed.attempts.restart(self._timeout)
         feed.on_events(events)
         if feed.cursor.done:
             self._end(feed, None)
@@ -194,7 +205,7 @@ class Feeds:
         for feed in feeds:
             self._unplace(feed)
             feed.attempts = feed.attempts or Attempts(Kind.READ, self._timeout)
-            feed.attempts.worked = self._worked
+            feed.attempts.worked, feed.stall = self._worked, str(failure)
             if failure.extends_deadline:
                 feed.attempts.restart(self._timeout)
             try:

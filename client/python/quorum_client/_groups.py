@@ -6,6 +6,7 @@ import json
 import grpc
 from google.protobuf import json_format
 
+from ._commands import command
 from ._errors import RefusedError
 from ._v1.log_pb2 import TailRequest
 from ._values import Position, Topic, check_position
@@ -46,24 +47,35 @@ def invalid(text: str) -> RefusedError:
     return RefusedError(text, grpc.StatusCode.INVALID_ARGUMENT, "INVALID_REQUEST")
 
 
+def is_compacted(topic: Topic) -> bool:
+    return topic.config.get("cleanup.policy") == "compact"
+
+
 def check_input(topic: Topic) -> None:
-    if (policy := topic.config.get("cleanup.policy")) in ("compact", "snapshot"):
+    if topic.config.get("cleanup.policy") == "snapshot":
         raise invalid(
-            f"{topic.name} has cleanup.policy={policy}, so a snapshot may replace records before "
+            f"{topic.name} has cleanup.policy=snapshot, so a snapshot may replace records before "
             "they are consumed; use a watch, a table or a tail"
+        )
+    history = topic.config.get("history.ms", "")
+    if is_compacted(topic) and not (history.isdecimal() and int(history) > 0):
+        alter = command("topic alter", [topic.name], "--config=history.ms=1d")
+        raise invalid(
+            f"{topic.name} has cleanup.policy=compact and no history.ms, so compaction may remove "
+            f"changes before they are consumed; to keep them for a day, run: {alter}"
         )
 
 
 def check_group(group: Topic, topic: Topic) -> None:
-    if group.config.get("cleanup.policy") != "compact":
+    if not is_compacted(group):
         fault = "it needs cleanup.policy=compact"
     elif group.config.get("key.partitioner", "none") != "none":
         fault = "its key.partitioner allows a key in only one partition"
     elif group.partitions < topic.partitions:
+        alter = command("topic alter", [group.name], f"--partitions={topic.partitions} --force")
         raise invalid(
             f"the group {group.name} has {group.partitions} partitions, but {topic.name} has "
-            f"{topic.partitions}; run: quorumctl topic alter {group.name} "
-            f"--partitions={topic.partitions} --force"
+            f"{topic.partitions}; run: {alter}"
         )
     else:
         return
@@ -74,7 +86,5 @@ def check_group(group: Topic, topic: Topic) -> None:
 
 
 def command_to_create(group: str, topic: Topic) -> str:
-    return (
-        f"quorumctl topic create {group} --partitions={topic.partitions} "
-        "--config=cleanup.policy=compact --config=segment.bytes=1MiB"
-    )
+    settings = "--config=cleanup.policy=compact --config=segment.bytes=1MiB"
+    return command("topic create", [group], f"--partitions={topic.partitions} {settings}")

@@ -32,6 +32,7 @@ from ._errors import ConflictError, Failure, QuorumError, RefusedError, refused,
 from ._gatherer import Batch, Commit, Gatherer
 from ._link import INIT_PRODUCER
 from ._nodes import Nodes
+from ._stalls import Stalls
 from ._v1 import log_pb2
 from ._values import Committed
 from ._window import Flight, Window
@@ -148,6 +149,12 @@ class Lane:
         """Decides all appends at once. Cancels the lane's task, and returns it."""
         self._abandon(cause)
         return [self._task] if self._task is not None and self._task.cancel() else []
+
+    def stalls(self) -> Stalls:
+        attempts = self._window.flights[0].batch.attempts if self._window.flights else None
+        if attempts is None or attempts.last_failure is None:
+            return {}
+        return {attempts: f"{self._topic}:{self._partition}: {attempts.last_failure}"}
 
     def _abandon(self, cause: RefusedError) -> None:
         self._end = cause

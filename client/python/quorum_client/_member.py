@@ -25,12 +25,14 @@ from ._feeds import Feeds
 from ._gatherer import Gatherer
 from ._lane import Granted
 from ._nodes import Nodes
+from ._owners import describe_owners
 from ._pauses import RestartBackoff
 from ._producer import BATCH_BYTES, ProducerCore
 from ._replica import Replica
 from ._rows import Rows, check_bytes_max
 from ._session import Session
 from ._shard import Lease, ShardCore
+from ._stalls import LOOK_SECONDS, Stalls
 from ._v1.lead_pb2 import Holding, LeadRequest, LeadResponse
 from ._values import OnError, Position, TableState, check_flag, check_text, check_timeout
 
@@ -42,6 +44,7 @@ _SHARD_BUFFER_BYTES = 4 << 20
 # Rows outlive their use by this time, because a grant or a standby of the partition often follows.
 _LINGER_SECONDS = 5.0
 _ADDRESS_BYTES_MAX = 1024
+_UNOWNED = "it stays unowned; a grant needs a leader of the partition, and free disk space"
 # A table that fails for one of these reasons cannot be read again, and neither can the others.
 _OF_WHOLE_TOPIC = {
     "ACCESS_DENIED",
@@ -116,7 +119,7 @@ class Member:
         self._calls: dict[int, asyncio.Task[BaseException | None]] = {}
         self._pauses = RestartBackoff()
         # The group's `lead.timeout.ms`, in seconds.
-        self._group_timeout = ENDLESS_SECONDS
+        self.group_timeout = ENDLESS_SECONDS
         # The member stays out of the group while this has a call, and until it has left.
         self._hung: set[asyncio.Task[BaseException | None]] = set()
         self._replicas: dict[int, Replica] = {}
@@ -145,6 +148,9 @@ class Member:
                 raise
             finally:
                 self.leave()
+                # The client's timeout must not cut short a function that the group still waits for.
+                if self._calls:
+                    await asyncio.wait(list(self._calls.values()), timeout=self.group_timeout)
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(self._timeout):
                         await self._over.wait()
@@ -167,12 +173,35 @@ class Member:
         return self._join.member
 
     @property
+    def name(self) -> str:
+        return f"lead {self._join.topic} in group {self._join.name}"
+
+    @property
     def is_leaving(self) -> bool:
         return self._leaving.is_set()
 
     @property
     def is_cancelled(self) -> bool:
         return self._cancelled
+
+    def note_progress(self, partition: int) -> None:
+        """The next failure of the partition gets the shortest pause."""
+        self._pauses.reset(partition)
+
+    async def stalls(self, asks_for_owners: bool = False) -> Stalls:
+        """A refused grant reaches no member, so one without grants looks for unowned partitions."""
+        topic, stalls = self._join.topic, self._feeds.stalls()
+        for shard in self._shards.values():
+            stalls |= shard.producer.stalls()
+        if self.has_left():
+            return stalls
+        if self._session.stall is not None:
+            stalls[self._session] = f"the coordinator at {topic}:0: {self._session.stall}"
+        elif asks_for_owners or not self._shards:
+            with contextlib.suppress(QuorumError):
+                owners = await describe_owners(self._nodes, topic, self._join.name, LOOK_SECONDS)
+                stalls |= {one: f"{topic}:{one}: {_UNOWNED}" for one in owners.unowned}
+        return stalls
 
     def leave(self) -> None:
         if not self._leaving.is_set():
@@ -261,7 +290,7 @@ class Member:
 
     def _on_joined(self, joined: LeadResponse.Joined) -> None:
         self._topic_id = joined.topic_id or None
-        self._group_timeout = joined.timeout.ToNanoseconds() / 1e9
+        self.group_timeout = joined.timeout.ToNanoseconds() / 1e9
         self._keep_only(self._named(joined.claims))
         if self.has_left():
             self._session.send(LeadRequest(leave=LeadRequest.Leave()))
@@ -359,7 +388,7 @@ class Member:
         # The next grant waits for this call, and must find its pause. So this comes first.
         work.add_done_callback(lambda _: self._on_returned(shard, work))
         await shard.wait(work)
-        await asyncio.wait([work], timeout=self._group_timeout)
+        await asyncio.wait([work], timeout=self.group_timeout)
         if not work.done():
             self._on_hang(shard, work)
             await asyncio.wait([work])
@@ -376,7 +405,7 @@ class Member:
     def _on_hang(self, shard: ShardCore, work: asyncio.Task[BaseException | None]) -> None:
         partition = shard.grant.partition
         error = TimeoutError(
-            f"the function for {shard.topic}:{partition} still runs {self._group_timeout:g} s "
+            f"the function for {shard.topic}:{partition} still runs {self.group_timeout:g} s "
             "after the end of its shard; it must return when its shard ends"
         )
         leaves = self._options.leave_on_hang

@@ -12,7 +12,7 @@ from typing import Self
 
 from ._backlog import BATCH_RECORDS
 from ._client import ClientCore, is_interrupt
-from ._consumer import Batch, ConsumeOptions, GroupStart
+from ._consume_values import Batch, ConsumeOptions, GroupStart
 from ._credentials import Credentials, Path, Tls, Token
 from ._key_stub import KeyStub
 from ._member import LeadOptions
@@ -270,7 +270,8 @@ class Client:
         error. Only a QuorumError after the end of the shard is ignored.
 
         The member outlasts any outage. `stop` or Ctrl-C makes it leave: it works until its
-        successors are ready, or for the client's timeout. `lead` ends after all its functions.
+        successors are ready, but at most for `lead.timeout.ms` and then the client's timeout.
+        `lead` ends after all its functions. A blocked member logs a warning about every 10 s.
 
         Args:
             name: The group. Each group of a topic has its own owners.
@@ -318,19 +319,28 @@ class Client:
         least once: a crash repeats at most one batch of each partition, and a planned move none.
 
         If `handle` raises, or a position is gone or unreadable, only that partition pauses, for
-        0.1 s to 10 s. The error is logged. The next batch has one record, and each success doubles
-        the limit. So a bad record soon fails alone, and its error has the command that skips it.
+        0.1 s to 10 s. The error is logged, and a stored batch resets the pause. The next batch has
+        one record, and each success doubles the limit. So a bad record soon fails alone, and its
+        error has the command that skips it. Batches shrink again if they take over a third of the
+        group's `lead.timeout.ms`, and over twice as long as a single record.
 
         `stop` or Ctrl-C ends the call, once the running handlers have returned. They may take
-        `lead.timeout.ms` of the group; after that, their batches are repeated.
+        `lead.timeout.ms` of the group; after that, their batches are repeated. A handler that runs
+        longer causes one warning, and a blocked member logs one about every 10 s.
+
+        Besides its running batch, each partition buffers up to 1 MiB, and two messages of about
+        1 MiB each. Each buffered record also takes about 300 bytes for its objects.
 
         Args:
+            topic: With cleanup.policy=compact, it needs history.ms. Each write is then a record,
+                and a deletion has the value None. A new group starts behind the snapshot.
             group: A topic with cleanup.policy=compact, and at least the partitions of `topic`.
             member: As for `lead`.
             batch_records: A batch is what has arrived, up to so many records and about 1 MiB.
             start: "earliest", "latest" or a time. It counts only where no position is stored.
             until_end: Return when this member's partitions have reached the ends that they had at
-                the call. The first failure is then raised instead of retried.
+                the call. A partition that fails is then not retried. The others go on, and the
+                first failure is raised at the end.
             on_error: Gets the partition and the error of each pause, such as a HandlerError. It
                 runs in the client's thread, and must not block.
 

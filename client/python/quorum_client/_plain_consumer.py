@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 
 from ._client import ClientCore
-from ._consumer import Batch, Call, ConsumeOptions, Consumer
+from ._consume_values import Batch, Call, ConsumeOptions
+from ._consumer import Consumer
 from ._plain_lead import await_thread, check_stop, run_until_stop
 from ._shard import ShardCore
 from ._thread import LoopThread
@@ -62,5 +63,5 @@ def consume(
         raise TypeError("handle must be a plain function; for `async def`, use quorum_client.aio")
     check_stop(stop)
     thread.check_may_wait()
-    consumer = Consumer(client, options, functools.partial(_calls_in_thread, handle))
+    consumer = Consumer(client, options, functools.partial(_calls_in_thread, handle), stop)
     run_until_stop(thread, consumer.member, consumer.run(), stop)

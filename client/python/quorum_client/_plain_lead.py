@@ -134,7 +134,7 @@ def lead(
     check_stop(stop)
     thread.check_may_wait()
     member = client.member(options, functools.partial(_in_thread, function, thread))
-    run_until_stop(thread, member, client.run_member(member), stop)
+    run_until_stop(thread, member, client.lead(member), stop)
 
 
 def check_stop(stop: threading.Event | None) -> None:

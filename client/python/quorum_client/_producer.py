@@ -20,6 +20,7 @@ from ._lane import Granted, Lane, Shared
 from ._link import DESCRIBE_TOPIC
 from ._nodes import Nodes
 from ._partitioner import Partitioner, hashed_by
+from ._stalls import Stalls
 from ._unheard import Unheard
 from ._v1 import admin_pb2, record_pb2
 from ._values import (
@@ -288,6 +289,9 @@ class ProducerCore:
         """The offset behind the last committed record, or 0."""
         lane = self._lanes.get((topic, partition))
         return 0 if lane is None else lane.next_offset
+
+    def stalls(self) -> Stalls:
+        return {key: text for lane in self._lanes.values() for key, text in lane.stalls().items()}
 
     async def drain(self, check: bool) -> None:
         """Refuses further appends, and waits for the others."""

@@ -43,6 +43,8 @@ class Session:
         # silent ones stay open until a newer one has joined.
         self._streams: collections.deque[Duplex[LeadResponse]] = collections.deque()
         self._numbers = itertools.count(1)
+        # The reason why the member gets no lease now.
+        self.stall: str | None = "no answer"
 
     def is_joined(self) -> bool:
         return self._joined is not None
@@ -72,6 +74,7 @@ class Session:
                     self._attempts = Attempts(Kind.READ, self._attempts.left(), worked=True)
                 if failure.code is grpc.StatusCode.RESOURCE_EXHAUSTED and not failure.reason:
                     failure = Failure.lost(str(failure))
+                self.stall = str(failure)
                 self._listener.on_disconnected()
                 await self._nodes.pause(self._attempts, failure)
 
@@ -149,6 +152,7 @@ class Session:
                 elif (answered := message.alive.number) in sent_at:
                     heard_at, due = time.monotonic(), sent_at[answered] + interval
                     self._attempts = Attempts(Kind.READ, ENDLESS_SECONDS, worked=True)
+                    self.stall = None
                     self._listener.on_lease(sent_at[answered] + _LEASE_SHARE * timeout)
                     for number in [number for number in sent_at if number <= answered]:
                         del sent_at[number]

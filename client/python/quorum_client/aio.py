@@ -32,7 +32,8 @@ from typing import Any, Self
 from ._aio_kv import KV, Lock, Watch
 from ._backlog import BATCH_RECORDS
 from ._client import ClientCore, is_interrupt
-from ._consumer import Batch, ConsumeOptions, Consumer, GroupStart, calls_in_task
+from ._consume_values import Batch, ConsumeOptions, GroupStart, calls_in_task
+from ._consumer import Consumer
 from ._credentials import Credentials, Path, Tls, Token
 from ._key_stub import AioKeyStub as KeyStub
 from ._member import LeadOptions
@@ -258,7 +259,7 @@ class Client(_Opens):
 
         options = LeadOptions(topic, name, member, address, table, table_bytes_max, append_timeout,
                               restart_on_error, leave_on_hang, on_error)
-        error = await self._core.run_member(self._core.member(options, work))
+        error = await self._core.lead(self._core.member(options, work))
         if error is not None:
             raise error
 

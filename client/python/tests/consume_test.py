@@ -12,12 +12,15 @@ import sys
 import threading
 import unittest
 from concurrent.futures import Future, ThreadPoolExecutor
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 from unittest import mock
 
 import case_report
 import quorum_client as quorum
 from quorum_client import Batch, HandlerError, NewRecord, RecordsGoneError, RefusedError, aio
+from quorum_client._partition_consumer import Shared
 from quorum_client.testing import DevNode
 from support import ROOT, WAIT, until
 
@@ -38,7 +41,7 @@ class WithNode(unittest.TestCase):
         return list(range(done.offset, done.next_offset))
 
 
-class ConsumeTest(WithNode):
+class WithGroup(WithNode):
     def setUp(self) -> None:
         self.enterContext(mock.patch("quorum_client._consumer._DESCRIBE_SECONDS", 0.05))
         self.enterContext(mock.patch("quorum_client._pauses._SECONDS_MAX", 0.1))
@@ -73,6 +76,8 @@ class ConsumeTest(WithNode):
     def store(self, partition: int, value: str | None) -> None:
         self.producer.append(self.group, value, key=self.topic, partition=partition)
 
+
+class ConsumeTest(WithGroup):
     def test_a_second_run_resumes_and_batches_double_up_to_their_limit(self) -> None:
         offsets = self.append(self.topic, 0, *map(str, range(20)))
         self.drain(batch_records=6)
@@ -129,7 +134,7 @@ class ConsumeTest(WithNode):
                          [(offsets[1], offsets[2]), (offsets[2], offsets[3]), (offsets[2],) * 2])
         self.append(self.topic, 1, "other")
         until("the other partition goes on", lambda: self.values(1))
-        command = rf"run: quorumctl put {self.group}:0 {self.topic} '(.*)'$"
+        command = rf"run: quorumctl put {self.group}:0 {self.topic} '(.*)' --if-value='.*'$"
         self.store(0, re.search(command, str(errors[-1]))[1])
         until("the record is skipped", lambda: self.values(0) == [b"a", b"b", b"c"])
         self.stop.set()
@@ -148,6 +153,44 @@ class ConsumeTest(WithNode):
         self.assertRaises(SystemExit, self.drain, lambda _: sys.exit(3))
         self.assertEqual(json.loads(self.stored(0))["offset"], str(offset))
 
+    def test_with_until_end_a_failed_partition_does_not_starve_the_other(self) -> None:
+        def handle(batch: Batch) -> None:
+            self.batches.append(batch)
+            if batch.partition == 0:
+                raise ValueError("bad")
+            until("the other partition has failed", lambda: self.values(0))
+
+        self.append(self.topic, 0, "bad", "behind")
+        self.append(self.topic, 1, *["good"] * 30)
+        self.assertRaisesRegex(HandlerError, "to skip the record", self.drain, handle,
+                               batch_records=1)
+        self.assertEqual((self.values(0), self.values(1)), ([b"bad"], [b"good"] * 30))
+
+    def test_with_until_end_a_partition_without_an_end_does_not_starve_the_other(self) -> None:
+        async def end_of(shared: Shared, partition: int) -> quorum.Position:
+            if partition == 0:
+                raise RefusedError("no leader", reason="LEADER_NOT_AVAILABLE")
+            return await real(shared, partition)
+
+        real = Shared.end_of
+        self.append(self.topic, 1, "good")
+        with mock.patch.object(Shared, "end_of", end_of):
+            self.assertRaisesRegex(RefusedError, f"{self.topic}:0 .*no leader", self.drain)
+        self.assertEqual(self.values(1), [b"good"])
+
+    def test_only_a_stored_batch_resets_the_pause(self) -> None:
+        def handle(batch: Batch) -> None:
+            if next(outcomes):
+                raise ValueError("flaky")
+
+        outcomes = itertools.chain([1, 1, 0, 1, 0, 1, 1], itertools.repeat(0))
+        self.enterContext(mock.patch("quorum_client._pauses._SECONDS_MAX", 10))
+        self.append(self.topic, 0, *"abc")
+        with self.assertLogs("quorum_client", "ERROR") as logs:
+            self.start(handle, batch_records=1)
+            until("five failures", lambda: len(logs.records) == 5)
+        self.assertEqual([line.args[2] for line in logs.records], [0.1, 0.2, 0.1, 0.1, 0.2])
+
     def test_a_position_that_is_gone_or_unreadable_is_never_overwritten(self) -> None:
         self.append(self.topic, 0, "a")
         for value, kind, text in [
@@ -156,7 +199,7 @@ class ConsumeTest(WithNode):
             ('{"offset":"0","topicId":"1"}', RefusedError, "TOPIC_REPLACED.* is gone"),
         ]:
             self.store(0, value)
-            advice = f"{text}.*run: quorumctl delete {self.group}:0 {self.topic}$"
+            advice = f"{text}.*repeats every record, "
             self.assertRaisesRegex(kind, advice, self.drain)
             self.assertEqual((self.stored(0), self.batches), (value.encode(), []))
         self.store(0, None)
@@ -224,7 +267,9 @@ class ConsumeTest(WithNode):
             (self.topic, made("plain", 2, {}), "needs cleanup.policy=compact"),
             (self.topic, made("keys", 2, {**COMPACT, "key.partitioner": "murmur2"}), "partitioner"),
             (self.topic, made("small", 1, COMPACT), "small --partitions=2 --force$"),
-            (f"{self.topic}small", self.group, "has cleanup.policy=compact"),
+            (f"{self.topic}small", self.group, "and no history.ms"),
+            (made("zero", 1, {**COMPACT, "history.ms": "0"}), self.group, "and no history.ms"),
+            (self.topic, made("pre", 2, {**COMPACT, "key.partitioner": "prefix"}), "partitioner"),
             (made("state", 1, {"cleanup.policy": "snapshot"}), self.group, "use a watch"),
         ]:
             self.assertRaisesRegex(RefusedError, text, self.client.consume, topic, group, print)
@@ -264,9 +309,10 @@ class ConsumeTest(WithNode):
 
 
 class ExamplesTest(WithNode):
-    def start(self, name: str) -> subprocess.Popen[str]:
+    def start(self, name: str, *arguments: str) -> subprocess.Popen[str]:
         words = [sys.executable, "-B", ROOT / "client/examples/python" / name, self.node.address]
-        copy = self.enterContext(subprocess.Popen(words, stdout=subprocess.PIPE, text=True))
+        copy = self.enterContext(subprocess.Popen([*words, *arguments], stdout=subprocess.PIPE,
+                                                  text=True))
         self.addCleanup(copy.kill)
         self.addCleanup((watchdog := threading.Timer(WAIT, copy.kill)).cancel)
         watchdog.start()
@@ -305,6 +351,31 @@ class ExamplesTest(WithNode):
                 until("all is done", lambda: min(len(results(0)), len(results(1))) >= len(wanted))
             end(copy)
         self.assertEqual((copy.wait(), results(0), results(1)), (0, wanted, wanted))
+
+    def test_the_control_plane_retries_each_object_and_deletes_it_after_its_cleanup(self) -> None:
+        def hear(*wanted: str) -> None:
+            missing = set(wanted)
+            while missing:
+                self.assertTrue(line := copy.stdout.readline())
+                missing = {text for text in missing if not line.startswith(text)}
+
+        self.client.create_topic("tenants", 4, config={**COMPACT, "key.partitioner": "prefix"})
+        kv, files = self.client.kv("tenants"), Path(self.enterContext(TemporaryDirectory()))
+        (files / "acme.a").mkdir()
+        for key, value in [("acme/a", '{"spec":"s"}'), ("acme/b", "[]"), ("../x", '{"spec":"s"}'),
+                           ("acme/c", '{"spec":"s","note":1}')]:
+            kv.put(key, value)
+        copy = self.start("control_plane.py", "one", str(files))
+        hear("acme/a: failed", "acme/b: failed", "acme/c: ready with s")
+        self.assertEqual(kv.get("acme/c").value, b'{"note":1,"spec":"s","status":"s"}')
+        (files / "acme.a").rmdir()
+        hear("acme/a: ready with s")
+        kv.put("acme/c", '{"spec":"s","deleting":true}')
+        hear("acme/c: deleted")
+        self.assertIsNone(kv.get("acme/c"))
+        self.assertEqual({one.name: one.read_text() for one in files.iterdir()}, {"acme.a": "s"})
+        copy.terminate()
+        self.assertEqual(copy.wait(), 0)
 
 
 if __name__ == "__main__":

@@ -118,7 +118,7 @@ class CompareTest(scripts.Scripted):
         update = self.shard.compare_and_set
         self.assertRaisesRegex(TypeError, "old must be", update, "k", 1, "new")
         self.assertRaisesRegex(TypeError, "value must be", update, "k", "other", 1)
-        self.assertRaisesRegex(ValueError, "needs a key", update, "k", "v", "", also=[NewRecord("")])
+        self.assertRaisesRegex(ValueError, "a key", update, "k", "v", "", also=[NewRecord("")])
         self.assertEqual(self.node.requests, [])
 
     def test_it_needs_a_table(self) -> None:

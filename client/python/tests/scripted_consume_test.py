@@ -114,7 +114,9 @@ class RestoredTailTest(scripts.Scripted):
                                next, self.client.tail("t", 0, 108))
 
 
-class BacklogTest(scripts.Scripted):
+class Consuming(scripts.Scripted):
+    options: dict[str, Any] = {}
+
     def setUp(self) -> None:
         super().setUp()
         self.enterContext(mock.patch("quorum_client._backlog.BATCH_RECORDS", 2))
@@ -124,8 +126,10 @@ class BacklogTest(scripts.Scripted):
         self.errors: queue.Queue[BaseException] = queue.Queue()
         self.go = threading.Event()
         self.addCleanup(self.go.set)
-        self.pool.submit(self.client.consume, "t", "g", self.handle, batch_records=2,
-                         on_error=lambda _, error: self.errors.put(error))
+        self.stop = threading.Event()
+        self.running = self.pool.submit(
+            self.client.consume, "t", "g", self.handle, batch_records=2, stop=self.stop,
+            on_error=lambda _, error: self.errors.put(error), **self.options)
         self.talk = self.admit()
         self.many: Talk | None = None
 
@@ -145,6 +149,15 @@ class BacklogTest(scripts.Scripted):
     def stored(self) -> list[Position]:
         return [parse_position(batch[3][0]) for batch in self.node.batches()]
 
+    def name_first_retained(self, *messages: dict[str, Any]) -> None:
+        """Answers the tail with which the member finds the position for its advice."""
+        self.many = self.many or self.node.manys.get(timeout=WAIT)
+        (feed,) = added(self.many)
+        self.assertTrue(feed.tail.earliest)
+        send(self.many, feed.id, START, *messages)
+
+
+class BacklogTest(Consuming):
     def test_a_stuck_partition_leaves_the_stream_and_returns_at_its_position(self) -> None:
         stuck, other = self.open(0), self.open(1)
         send(self.many, stuck, START, records(0))
@@ -184,11 +197,15 @@ class BacklogTest(scripts.Scripted):
         self.assertEqual((self.stored(), self.batches.qsize()), ([], 0))
 
     def test_records_before_a_reset_are_handled_and_nothing_is_skipped(self) -> None:
-        feed = self.open(1)
-        send(self.many, feed, START, records(0), {"reset": {"start_offset": 8}}, records(8))
+        feed, reset = self.open(1), {"reset": {"start_offset": 8}}
+        self.open(2)
+        send(self.many, feed, START, records(0), reset, records(8))
+        self.name_first_retained(reset, records(8))
         error = self.errors.get(timeout=WAIT)
         self.assertIsInstance(error, RecordsGoneError)
         self.assertIn(f"{format_position(Position(1, 2, 7))} is gone", str(error))
+        self.assertRegex(str(error), """first retained record, run: quorumctl put g:1 t """
+                         """'{"topicId":"7","offset":"8"}' --if-value='.*"offset":"1".*'$""")
         self.assertEqual((self.offsets(), self.batches.qsize()), ([0], 0))
         self.assertEqual(self.stored()[-1].offset, 1)
 
@@ -199,18 +216,21 @@ class BacklogTest(scripts.Scripted):
         error = self.errors.get(timeout=WAIT)
         self.assertEqual(error.reason, "RECORDS_LOST")
         self.assertRegex(str(error), "; to continue at the restored end, run: quorumctl put g:1 t "
-                                     """'{"topicId":"7","offset":"18"}'$""")
+                                     """'{"topicId":"7","offset":"18"}' --if-value='.*'$""")
         (read,) = self.node.read_requests
         self.assertEqual((read.offset, read.last_epoch, read.topic_id, read.restored_offsets),
                          (21, 2, 7, True))
         grant(self.talk, 2, 9)
-        self.assertRegex(str(self.errors.get(timeout=WAIT)), "the log ends at.*delete g:2 t$")
+        self.name_first_retained(records(0))
+        self.assertRegex(str(self.errors.get(timeout=WAIT)), "the log ends at.*repeats every")
         self.assertEqual(self.stored(), [])
 
     def test_lost_records_pause_the_partition(self) -> None:
         feed = self.open(1)
+        self.open(2)
         send(self.many, feed, START, records(0))
         self.many.say(entries=[{"id": feed, "end": ending("RECORDS_LOST")}])
+        self.name_first_retained(records(0))
         self.assertEqual(self.errors.get(timeout=WAIT).reason, "RECORDS_LOST")
         self.assertTrue(self.talk.hear().HasField("release"))
 

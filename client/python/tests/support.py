@@ -16,6 +16,13 @@ def quorumd() -> str:
     return os.environ["QUORUMD"]
 
 
+def quorumctl() -> str:
+    """It lies beside quorumd, or else in the same tree of Bazel's outputs."""
+    daemon = pathlib.Path(quorumd()).absolute()
+    beside = daemon.with_name("quorumctl")
+    return str(beside if beside.exists() else daemon.parents[2] / "client/quorumctl/quorumctl")
+
+
 def vectors(name: str) -> list[list[str]]:
     """The rows of a file that the tests of all libraries share."""
     lines = (ROOT / "tests/vectors" / name).read_text().splitlines()

@@ -244,11 +244,16 @@ inline constexpr uint32_t kGrownPartitionsMax = 7;
 inline constexpr uint64_t kFirstKeySeed = 2 * kFirstMemberSeed;
 // From here on, half of those with leases also have lockers.
 inline constexpr uint64_t kFirstLockSeed = kFirstKeySeed + 1'000;
+// From here on, half have the prefix partitioner, and most without leases have owners.
+inline constexpr uint64_t kFirstOwnerSeed = kFirstKeySeed + 1'100;
 
 struct KeyOptions {
   // Zero: the run does not use KeyService.
   int users = 0;
   int lockers = 0;
+  int owners = 0;
+  // Whether topics with a partitioner get `prefix` instead of `murmur2`.
+  bool by_prefix = false;
   Duration think_max = Duration::zero();
   // Whether most topics have leases, and the longest TTL.
   bool leases = false;
@@ -265,6 +270,7 @@ struct KeyOptions {
   size_t table_memory = size_t{1} << 30;
   size_t page_entries_max = 1'000;
   size_t stamp_slots = 1'024;
+  size_t turn_waiters_min = 4'096;
   // The stock of each process. No simulated service refills it.
   uint32_t producer_ids = 1 << 20;
   bool warm_tables = false;

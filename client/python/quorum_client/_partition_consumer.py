@@ -1,0 +1,284 @@
+"""One grant of a consumer: it loads the position, and then calls the handler with each batch.
+
+The grant's producer fences the append of a position. A failure ends the grant, and Lead starts the
+next one after a pause, so a retry loads the position again.
+"""
+
+import asyncio
+import contextlib
+import logging
+import threading
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from dataclasses import dataclass, field
+
+import grpc
+
+from ._attempts import Attempts, Kind
+from ._backlog import Backlog, Intake, records_gone
+from ._barrier import Barrier
+from ._client import ClientCore
+from ._commands import command_to_replace
+from ._consume_values import Batch, Call, ConsumeOptions, GroupStart
+from ._cursor import Cursor
+from ._errors import HandlerError, QuorumError, RefusedError, closed
+from ._groups import format_position, invalid, parse_position
+from ._link import READ
+from ._member import Member
+from ._pace import BatchLimit
+from ._shard import ShardCore
+from ._v1 import log_pb2
+from ._values import NewRecord, Position, Record
+
+_LOG = logging.getLogger("quorum_client")
+_VALUE_BYTES_SHOWN = 100
+_GONE = {"OFFSET_OUT_OF_RANGE", "RECORDS_LOST", "TOPIC_REPLACED"}
+_REPEAT_ALL = "to start at the first retained record, which repeats every record"
+_CARRY_OVER = (
+    'if the topic was restored, carry the group over (docs/consume.md, "Carry a group over a '
+    f'restore"); otherwise, {_REPEAT_ALL}'
+)
+
+
+class Exit(Exception):
+    """The handler's thread has raised `__cause__`, such as SystemExit, which ends the member."""
+
+
+@dataclass
+class Shared:
+    """The parts of a consumer that all its grants use."""
+
+    client: ClientCore
+    options: ConsumeOptions
+    member: Member
+    intake: Intake
+    # The handler may see this event before the member does.
+    stop: threading.Event | None
+    is_compacted: bool = False
+    # The reads that have no answer yet. Each gives its partition and its cause.
+    waits: set[Callable[[], str]] = field(default_factory=set)
+
+    @contextlib.contextmanager
+    def waiting(self, explain: Callable[[], str]) -> Iterator[None]:
+        self.waits.add(explain)
+        try:
+            yield
+        finally:
+            self.waits.remove(explain)
+
+    async def end_of(self, partition: int) -> Position:
+        topic = self.options.topic
+        barrier = Barrier(self.client.nodes, topic, partition)
+        try:
+            with self.waiting(lambda: f"{topic}:{partition}: {barrier.failure or 'no answer'}"):
+                return await barrier.end(time.monotonic() + self.client.timeout)
+        finally:
+            barrier.stop(closed("consumer"))
+
+
+class PartitionConsumer:
+    def __init__(self, shared: Shared, shard: ShardCore) -> None:
+        self._shared = shared
+        self._options = shared.options
+        self._shard = shard
+        self._partition = shard.grant.partition
+        self._name = shared.options.name_of(self._partition)
+        # The group's value, and its meaning. A suggested write has that value as its condition.
+        self._stored = b""
+        self._position: Position | None = None
+
+    async def run(self, call: Call, start: GroupStart, end: int | None) -> bool:
+        """Returns True at the offset `end`, and False if the grant or the member ends before."""
+        await self._load()
+        with contextlib.closing(self._open(self._position or start, end)) as backlog:
+            async with self._explaining():
+                position = await backlog.await_start()
+            if self._position is None:
+                await self._despite_revoke(self._store(position))
+            return await self._handle_all(call, backlog)
+
+    def _open(self, start: GroupStart | Position, end: int | None, quiet: bool = False) -> Backlog:
+        def skip(offset: int) -> None:
+            if not quiet:
+                _LOG.warning("%s starts at offset %d, because compaction has replaced the earlier "
+                             "changes by a snapshot", self._name, offset)
+
+        cursor = Cursor(self._options.topic, self._partition, start, True)
+        if not isinstance(start, Position):
+            cursor.ask_for_restored_offsets()
+        shared = self._shared
+        return Backlog(shared.intake, cursor, end, skip if shared.is_compacted else None)
+
+    # --- batches ---
+
+    async def _handle_all(self, call: Call, backlog: Backlog) -> bool:
+        shard, member = self._shard, self._shared.member
+        limit = BatchLimit(self._options.batch_records, member.group_timeout)
+        while shard.is_active():
+            async with self._explaining():
+                records = await backlog.take(limit.records)
+            if not records or not shard.is_active() or member.is_leaving:
+                return not records
+            last = records[-1]
+            behind = Position(last.offset + 1, last.leader_epoch, backlog.topic_id)
+            await self._despite_revoke(self._handle(call, records, behind, limit))
+        return False
+
+    async def _despite_revoke(self, work: Awaitable[None]) -> None:
+        """A revoke cancels the caller, but only a loss cancels the work. So a planned move repeats
+        no record."""
+        shard, task = self._shard, asyncio.ensure_future(work)
+
+        def cancel(unused: object) -> None:
+            task.cancel()
+
+        shard.when_lost.add_done_callback(cancel)
+        while not task.done():
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.wait([task])
+        shard.when_lost.remove_done_callback(cancel)
+        if task.cancelled():
+            shard.lose()
+        else:
+            task.result()
+
+    async def _handle(
+        self, call: Call, records: list[Record], behind: Position, limit: BatchLimit
+    ) -> None:
+        shard, timeout = self._shard, self._shared.member.group_timeout
+        first, last, count = records[0].offset, records[-1].offset, len(records)
+        grant, loop = shard.grant, asyncio.get_running_loop()
+        batch = Batch(
+            self._options.topic, self._partition, records, grant.token, grant.leader_epoch, shard
+        )
+        began, warning = loop.time(), loop.call_later(timeout, self._warn_of_slow, first, last)
+        try:
+            error = await call(batch)
+        finally:
+            warning.cancel()
+        if error is None:
+            limit.note_batch(count, loop.time() - began)
+            await self._store(behind)
+            return self._shared.member.note_progress(self._partition)
+        if not isinstance(error, Exception):
+            raise Exit from error
+        text = f"offset {first}" if first == last else f"offsets {first} to {last}"
+        text = f"{self._name}: the handler failed on {text}: {error!r}"
+        if first == last and self._may_blame_record(error):
+            text += "; " + self._advice("to skip the record", behind)
+        raise HandlerError(text, self._partition, first, last) from error
+
+    def _warn_of_slow(self, first: int, last: int) -> None:
+        _LOG.warning(
+            "%s: the handler of offsets %d to %d is still running after lead.timeout.ms (%g s), so "
+            "a stop or a move would repeat them",
+            self._name, first, last, self._shared.member.group_timeout,
+        )
+
+    def _may_blame_record(self, error: Exception) -> bool:
+        stop = self._shared.stop
+        if self._shared.member.is_leaving or (stop and stop.is_set()):
+            return False
+        was_cancelled = isinstance(error.__cause__, asyncio.CancelledError)
+        return not was_cancelled and not isinstance(error, BrokenPipeError)
+
+    # --- positions ---
+
+    async def _load(self) -> None:
+        """The read is linearizable and follows the grant, so it has all writes of earlier owners.
+        Unlike a table, it does not replay the positions that compaction has not yet removed."""
+        shared, group, partition = self._shared, self._options.group, self._partition
+        with shared.waiting(lambda: f"{group}:{partition}: the position cannot be read"):
+            state = await shared.client.get(group, self._options.topic, partition, False)
+        if state.value is None:
+            return
+        self._stored = state.value
+        try:
+            self._position = position = parse_position(state.value)
+        except ValueError as error:
+            shown = state.value[:_VALUE_BYTES_SHOWN].decode(errors="replace")
+            advice = self._advice(_REPEAT_ALL, await self._first_retained())
+            text = f"{self._name}: the stored value {shown!r} is no position: {error}; {advice}"
+            raise invalid(text) from None
+        end = await shared.end_of(partition)
+        async with self._explaining():
+            if _is_of_other_topic(position, end):
+                text = f"the topic was restored or recreated, and has the id {end.topic_id} now"
+                raise RefusedError(text, grpc.StatusCode.FAILED_PRECONDITION, "TOPIC_REPLACED")
+            # The tail would wait for that offset, and skip the records before it.
+            if position.offset > end.offset:
+                await self._check_for_loss(position)
+                raise records_gone(f"the log ends at offset {end.offset}")
+            # The position is from another history. A follower would wait for its epoch permanently.
+            if end.last_epoch and (position.last_epoch or 0) > end.last_epoch:
+                await self._check_for_loss(position)
+                raise records_gone(f"the log has only reached epoch {end.last_epoch}")
+
+    async def _check_for_loss(self, position: Position) -> None:
+        """Raises a node's RECORDS_LOST for a position ahead of the log, and no other error."""
+        if not position.topic_id or not position.last_epoch:
+            return
+        request = log_pb2.ReadRequest(
+            topic=self._options.topic, partition=self._partition, offset=position.offset,
+            topic_id=position.topic_id, last_epoch=position.last_epoch, restored_offsets=True,
+            max_records=1, linearizable=True,
+        )
+        attempts = Attempts(Kind.READ, self._shared.client.timeout)
+        try:
+            await self._shared.client.nodes.call(READ, request, attempts, lambda _: None)
+        except QuorumError as error:
+            if error.reason == "RECORDS_LOST":
+                raise
+
+    async def _store(self, position: Position) -> None:
+        value = format_position(position).encode()
+        await self._shard.append([NewRecord(value, self._options.topic)], ends_by_cancel=False)
+        self._stored, self._position = value, position
+
+    # --- advice ---
+
+    @contextlib.asynccontextmanager
+    async def _explaining(self) -> AsyncIterator[None]:
+        try:
+            yield
+        except QuorumError as error:
+            text = f"{self._name}: {error.message}"
+            if (position := self._position) is not None and error.reason in _GONE:
+                text = (
+                    f"{self._name}: the position {format_position(position)} is gone: "
+                    f"{error.message}; {await self._advice_for_gone(position, error)}"
+                )
+            raise type(error)(text, error.code, error.reason, error.metadata) from None
+
+    async def _advice_for_gone(self, position: Position, error: QuorumError) -> str:
+        if (end := error.metadata.get("restored_end", "")).isdecimal():
+            restored_end = Position(int(end), None, position.topic_id)
+            return self._advice("to continue at the restored end", restored_end)
+        first = await self._first_retained()
+        if error.reason == "TOPIC_REPLACED" or (first and _is_of_other_topic(position, first)):
+            return self._advice(_CARRY_OVER, first)
+        if error.reason == "OFFSET_OUT_OF_RANGE" and first and first.offset > position.offset:
+            return self._advice("to continue at the first retained record", first)
+        return self._advice(_REPEAT_ALL, first)
+
+    async def _first_retained(self) -> Position | None:
+        """The start of a new group. ListOffsets would name an offset behind restored records."""
+        if self._shard.ended.is_set():
+            return None
+        with contextlib.suppress(QuorumError, TimeoutError):
+            with contextlib.closing(self._open("earliest", 0, quiet=True)) as backlog:
+                async with asyncio.timeout(self._shared.client.timeout):
+                    first = await backlog.await_start()
+            return Position(first.offset, None, first.topic_id)
+        return None
+
+    def _advice(self, purpose: str, position: Position | None) -> str:
+        place, key = f"{self._options.group}:{self._partition}", self._options.topic
+        line = position and command_to_replace(place, key, format_position(position), self._stored)
+        if line is None:
+            return f'{purpose}, see docs/consume.md, "Start again"'
+        return f"{purpose}, run: {line}"
+
+
+def _is_of_other_topic(position: Position, other: Position) -> bool:
+    return None not in (position.topic_id, other.topic_id) and position.topic_id != other.topic_id

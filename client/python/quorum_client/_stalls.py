@@ -1,0 +1,47 @@
+"""Warns while a member is blocked. It retries without an end, so no error would ever tell."""
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import Awaitable, Callable, Hashable, Iterator
+from typing import TypeAlias
+
+# All that waits now, with its partition and its cause. A key stays the same while the wait lasts.
+Stalls: TypeAlias = dict[Hashable, str]
+
+LOOK_SECONDS = 2.5
+# A failover is over before a wait has been seen so often.
+_LOOKS_TO_WARN = 3
+_LOOKS_PER_WARNING = 4
+
+_LOG = logging.getLogger("quorum_client")
+
+
+class StallNotices:
+    def __init__(self, name: str) -> None:
+        self._name = name
+        self._looks: dict[Hashable, int] = {}
+        self._quiet_looks = 0
+
+    def look(self, stalls: Stalls) -> None:
+        self._looks = {key: self._looks.get(key, 0) + 1 for key in stalls}
+        self._quiet_looks -= 1
+        lasting = [text for key, text in stalls.items() if self._looks[key] >= _LOOKS_TO_WARN]
+        if lasting and self._quiet_looks <= 0:
+            self._quiet_looks = _LOOKS_PER_WARNING
+            _LOG.warning("%s is blocked, and keeps waiting: %s", self._name, lasting[0])
+
+
+@contextlib.contextmanager
+def warning_of_stalls(name: str, find: Callable[[], Awaitable[Stalls]]) -> Iterator[None]:
+    async def watch() -> None:
+        notices = StallNotices(name)
+        while True:
+            await asyncio.sleep(LOOK_SECONDS)
+            notices.look(await find())
+
+    task = asyncio.create_task(watch())
+    try:
+        yield
+    finally:
+        task.cancel()
