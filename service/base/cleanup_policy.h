@@ -10,6 +10,7 @@
 #include <optional>
 #include <tuple>
 
+#include "service/base/key_hash.h"
 #include "service/base/lead_settings.h"
 
 namespace quorum {
@@ -42,16 +43,18 @@ struct CleanupPolicy {
   // overwritten. Absent means no deadline. Range [1, kPolicyMsMax].
   std::optional<int64_t> compaction_lag_ms = std::nullopt;
   LeadSettings lead = {};
-  // Only for kCompact, and fixed at creation: each key is in the partition of its hash
-  // (key_hash.h).
-  bool hashes_keys = false;
-  // Only with `hashes_keys`, and fixed too: keys may have a TTL, and only KeyService writes.
+  // Only for kCompact, and fixed at creation: each key must be in the partition of its hash.
+  KeyPartitioner partitioner = KeyPartitioner::kNone;
+  // Only with a partitioner, and fixed too: keys may have a TTL, and only KeyService writes.
   bool leases_keys = false;
   // Only for kCompact: a record may be compacted when it is this old, or when so many newer bytes
   // exist. Range [0, kPolicyMsMax].
   int64_t history_ms = 0;
   uint64_t history_bytes = kHistoryBytesDefault;
+  // The controller neither deletes nor replaces the topic.
+  bool deletion_protection = false;
 
+  bool hashes_keys() const { return partitioner != KeyPartitioner::kNone; }
   bool keeps_history() const { return history_ms > 0; }
   // Three images leave room for an overwrite of all keys, for its undo, and for other writes.
   uint64_t HistoryBytesMax(uint64_t image_bytes) const {
@@ -60,9 +63,11 @@ struct CleanupPolicy {
 
   friend bool operator==(const CleanupPolicy& a, const CleanupPolicy& b) {
     return std::tie(a.kind, a.retention_ms, a.retention_bytes, a.segment_bytes, a.compaction_lag_ms,
-                    a.lead, a.hashes_keys, a.leases_keys, a.history_ms, a.history_bytes) ==
-           std::tie(b.kind, b.retention_ms, b.retention_bytes, b.segment_bytes, b.compaction_lag_ms,
-                    b.lead, b.hashes_keys, b.leases_keys, b.history_ms, b.history_bytes);
+                    a.lead, a.partitioner, a.leases_keys, a.history_ms, a.history_bytes,
+                    a.deletion_protection) == std::tie(b.kind, b.retention_ms, b.retention_bytes,
+                                                       b.segment_bytes, b.compaction_lag_ms, b.lead,
+                                                       b.partitioner, b.leases_keys, b.history_ms,
+                                                       b.history_bytes, b.deletion_protection);
   }
   friend bool operator!=(const CleanupPolicy& a, const CleanupPolicy& b) { return !(a == b); }
 };

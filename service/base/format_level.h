@@ -34,8 +34,11 @@ inline constexpr uint32_t kLevelOfKeys = 5;
 // Level 6.
 inline constexpr uint32_t kLevelOfSuspicion = 6;
 inline constexpr uint32_t kLevelOfHistory = 6;
+// Level 7.
+inline constexpr uint32_t kLevelOfPrefixPartitioner = 7;
+inline constexpr uint32_t kLevelOfDeletionProtection = 7;
 // The highest level that this program supports.
-inline constexpr uint32_t kFormatLevelMax = 6;
+inline constexpr uint32_t kFormatLevelMax = 7;
 
 // Something that the programs of some level cannot read.
 enum class Feature {
@@ -80,6 +83,10 @@ enum class Feature {
   kSuspicion,
   // HistoryService, and the topic settings history.*.
   kHistory,
+  // key.partitioner=prefix. Older programs would hash whole keys.
+  kPrefixPartitioner,
+  // The topic setting deletion.protection. Older programs would drop it.
+  kDeletionProtection,
 };
 
 // The lowest level at which the feature may be written.
@@ -116,6 +123,10 @@ inline constexpr uint32_t LevelOf(Feature feature) {
       return kLevelOfSuspicion;
     case Feature::kHistory:
       return kLevelOfHistory;
+    case Feature::kPrefixPartitioner:
+      return kLevelOfPrefixPartitioner;
+    case Feature::kDeletionProtection:
+      return kLevelOfDeletionProtection;
   }
   return kFormatLevelMax;
 }

@@ -51,4 +51,9 @@ inline uint32_t PartitionOfHash(uint32_t hash, uint32_t partition_count) {
   return (hash & 0x7FFFFFFF) % partition_count;
 }
 
+inline uint32_t PartitionOfKey(KeyPartitioner partitioner, absl::string_view key,
+                               uint32_t partition_count) {
+  return PartitionOfHash(KeyHash(HashedPart(partitioner, key)), partition_count);
+}
+
 }  // namespace quorum

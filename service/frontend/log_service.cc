@@ -152,20 +152,16 @@ void ServeListOffsets(const ClientCall<v1::ListOffsetsRequest, v1::ListOffsetsRe
     error = InvalidField("timestamp_ms", "must be at least 0");
   }
   if (error.has_value()) return call.Fail(error->Refused());
-  const auto read = [call](const CallOptions& /*confirmed*/) {
-    ReadPartitions<ListOffsetsTraits>(call.parts, call.request, call.options, call.response,
+  const auto read = [call](const CallOptions& options) {
+    ReadPartitions<ListOffsetsTraits>(call.parts, call.request, options, call.response,
                                       call.FinishOkCallback());
   };
   const bool whole_topic =
       std::any_of(request.topics().begin(), request.topics().end(),
                   [](const auto& topic) { return topic.partitions().empty(); });
   if (!request.linearizable() || !whole_topic) return read(call.options);
-  // Stale metadata would omit added partitions, for example from a backup. The wait is short,
-  // because topics must stay readable while the metadata log has no leader.
-  CallOptions brief = call.options;
-  const MonoTime now = call.parts.clock.Now();
-  brief.deadline = now + (brief.deadline - now) / 4;
-  AwaitCurrentCatalog(call.parts, brief, read);
+  // Stale metadata would omit added partitions, for example from a backup.
+  AwaitCurrentCatalog(call.parts, call.options, read, CatalogWait::kBrief);
 }
 
 // For the parts of a request that are not records, such as names and producer stamps.

@@ -100,5 +100,17 @@ TEST(SimCluster, LockersTakeTurns) {
   EXPECT_GT(statistics.Get(Counter::kLockTurnsTaken), 0u);
 }
 
+TEST(SimCluster, OwnersCompareAndSetBesideTheUsersOfKeys) {
+  Statistics statistics;
+  for (uint64_t seed = kFirstOwnerSeed; seed < kFirstOwnerSeed + 30; ++seed) {
+    if (DrawOptions(seed).keys.owners == 0) continue;
+    SimCluster cluster(DrawOptions(seed), &statistics, nullptr);
+    cluster.Run();
+    EXPECT_FALSE(cluster.failed()) << "seed " << seed << ": " << cluster.failure();
+  }
+  EXPECT_GT(statistics.Get(Counter::kWritesOfOwners), 0u);
+  EXPECT_GT(statistics.Get(Counter::kWritesOfReplacedOwners), 0u);
+}
+
 }  // namespace
 }  // namespace quorum::sim

@@ -28,6 +28,7 @@ constexpr char kLeadGraceMs[] = "lead.grace.ms";
 constexpr char kLeadStandbys[] = "lead.standbys";
 constexpr char kPartitioner[] = "key.partitioner";
 constexpr char kLeases[] = "key.leases";
+constexpr char kDeletionProtection[] = "deletion.protection";
 // Kafka's default, which means no deadline.
 constexpr char kKafkasNoLag[] = "9223372036854775807";
 
@@ -37,6 +38,12 @@ constexpr uint64_t kBytesMax = uint64_t{1} << 60;
 // The values of cleanup.policy, in the order of the enumeration.
 constexpr const char* kPolicyNames[] = {"none", "delete", "compact", "snapshot"};
 const char* PolicyName(Kind kind) { return kPolicyNames[static_cast<size_t>(kind)]; }
+
+// The same for key.partitioner.
+constexpr const char* kPartitionerNames[] = {"none", "murmur2", "prefix"};
+const char* PartitionerName(KeyPartitioner kind) {
+  return kPartitionerNames[static_cast<size_t>(kind)];
+}
 
 // The text of a client, short and printable.
 std::string Quote(const std::string& text) {
@@ -66,6 +73,16 @@ absl::Status SetKind(const std::string& value, CleanupPolicy* policy) {
   }
   return absl::InvalidArgumentError(
       absl::StrCat(kPolicy, " must be none, delete, compact or snapshot, not ", Quote(value)));
+}
+
+absl::Status SetPartitioner(const std::string& value, KeyPartitioner* into) {
+  for (const KeyPartitioner kind :
+       {KeyPartitioner::kNone, KeyPartitioner::kMurmur2, KeyPartitioner::kPrefix}) {
+    *into = kind;
+    if (value.empty() || value == PartitionerName(kind)) return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(
+      absl::StrCat(kPartitioner, " must be none, murmur2 or prefix, not ", Quote(value)));
 }
 
 // The legal values of a limit, and the only policy that has it.
@@ -113,13 +130,12 @@ absl::Status SetNumber(const TopicConfig::value_type& setting, uint64_t min, uin
   return absl::OkStatus();
 }
 
-absl::Status SetSwitch(const TopicConfig::value_type& setting, const char* off, const char* on,
-                       bool* into) {
+absl::Status SetSwitch(const TopicConfig::value_type& setting, bool* into) {
   const auto& [name, value] = setting;
-  *into = value == on;
-  if (*into || value == off || value.empty()) return absl::OkStatus();
+  *into = value == "true";
+  if (*into || value == "false" || value.empty()) return absl::OkStatus();
   return absl::InvalidArgumentError(
-      absl::StrCat(name, " must be ", off, " or ", on, ", not ", Quote(value)));
+      absl::StrCat(name, " must be false or true, not ", Quote(value)));
 }
 
 bool HasHistorySettings(const CleanupPolicy& policy) {
@@ -137,13 +153,14 @@ absl::Status CheckCombination(const CleanupPolicy& policy) {
         absl::StrCat(kLeadGraceMs, " (", policy.lead.grace_ms, ") must not be above ",
                      kLeadTimeoutMs, " (", policy.lead.timeout_ms, "); change both together"));
   }
-  if (policy.hashes_keys && policy.kind != Kind::kCompact) {
+  if (policy.hashes_keys() && policy.kind != Kind::kCompact) {
     return absl::InvalidArgumentError(
         absl::StrCat(kPartitioner, " needs cleanup.policy=compact, but the policy is ",
                      PolicyName(policy.kind)));
   }
-  if (policy.leases_keys && !policy.hashes_keys) {
-    return absl::InvalidArgumentError(absl::StrCat(kLeases, " needs ", kPartitioner, "=murmur2"));
+  if (policy.leases_keys && !policy.hashes_keys()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat(kLeases, " needs ", kPartitioner, "=murmur2 or prefix"));
   }
   return absl::OkStatus();
 }
@@ -191,15 +208,17 @@ absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, Cleanu
     } else if (name == kLeadStandbys) {
       status = SetNumber(setting, 0, kLeadStandbysMax, defaults.lead.standbys, &base.lead.standbys);
     } else if (name == kPartitioner) {
-      status = SetSwitch(setting, "none", "murmur2", &base.hashes_keys);
+      status = SetPartitioner(value, &base.partitioner);
     } else if (name == kLeases) {
-      status = SetSwitch(setting, "false", "true", &base.leases_keys);
+      status = SetSwitch(setting, &base.leases_keys);
+    } else if (name == kDeletionProtection) {
+      status = SetSwitch(setting, &base.deletion_protection);
     } else {
       status = absl::InvalidArgumentError(absl::StrCat(
           "a topic has no setting ", Quote(name), "; the settings are ", kPolicy, ", ",
           kRetentionMs, ", ", kRetentionBytes, ", ", kCompactionLagMs, ", ", kHistoryMs, ", ",
           kHistoryBytes, ", ", kSegmentBytes, ", ", kPartitioner, ", ", kLeases, ", ",
-          kLeadTimeoutMs, ", ", kLeadGraceMs, " and ", kLeadStandbys));
+          kLeadTimeoutMs, ", ", kLeadGraceMs, ", ", kLeadStandbys, " and ", kDeletionProtection));
     }
     if (!status.ok()) return status;
   }
@@ -209,7 +228,7 @@ absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, Cleanu
 
 // Other logs may hold records without a key, and a compacted log has lost its history.
 absl::Status CheckPolicyChange(const CleanupPolicy& before, const CleanupPolicy& after) {
-  if (before.hashes_keys != after.hashes_keys || before.leases_keys != after.leases_keys) {
+  if (before.partitioner != after.partitioner || before.leases_keys != after.leases_keys) {
     return absl::InvalidArgumentError(
         absl::StrCat(kPartitioner, " and ", kLeases, " are fixed when a topic is created; ",
                      "convert a backup with 'quorumctl rewrite --keys'"));
@@ -235,8 +254,9 @@ TopicConfig FormatTopicConfig(const CleanupPolicy& policy) {
   if (policy.history_bytes != kHistoryBytesDefault) {
     config[kHistoryBytes] = absl::StrCat(policy.history_bytes);
   }
-  if (policy.hashes_keys) config[kPartitioner] = "murmur2";
+  if (policy.hashes_keys()) config[kPartitioner] = PartitionerName(policy.partitioner);
   if (policy.leases_keys) config[kLeases] = "true";
+  if (policy.deletion_protection) config[kDeletionProtection] = "true";
   const LeadSettings& lead = policy.lead;
   const LeadSettings usual;
   if (lead.timeout_ms != usual.timeout_ms) config[kLeadTimeoutMs] = absl::StrCat(lead.timeout_ms);
@@ -246,8 +266,10 @@ TopicConfig FormatTopicConfig(const CleanupPolicy& policy) {
 }
 
 Feature FeatureOf(const CleanupPolicy& policy) {
+  if (policy.partitioner == KeyPartitioner::kPrefix) return Feature::kPrefixPartitioner;
+  if (policy.deletion_protection) return Feature::kDeletionProtection;
   if (HasHistorySettings(policy)) return Feature::kHistory;
-  if (policy.hashes_keys) return Feature::kKeys;
+  if (policy.hashes_keys()) return Feature::kKeys;
   if (policy.lead != LeadSettings()) return Feature::kLead;
   return policy.compaction_lag_ms.has_value() ? Feature::kCompactionLag : Feature::kTopicSettings;
 }

@@ -8,8 +8,9 @@
 //   history.ms       only with compact; 0 (default) lets a compaction end at the log's end
 //   history.bytes    only with compact; 32 MiB by default
 //   lead.timeout.ms, lead.grace.ms, lead.standbys  see lead_settings.h
-//   key.partitioner  only with compact; none (default) or murmur2
-//   key.leases       only with murmur2; false (default) or true
+//   key.partitioner  only with compact; none (default), murmur2 or prefix
+//   key.leases       only with a partitioner; false (default) or true
+//   deletion.protection  false (default) or true
 //
 // Numbers are decimal and have no unit. An empty value stands for the default.
 //
@@ -50,8 +51,8 @@ absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, Cleanu
 absl::Status CheckPolicyChange(const CleanupPolicy& before, const CleanupPolicy& after);
 
 // The settings that apply to the policy, defaults included. Parsing them gives `policy` again.
-// max.compaction.lag.ms, history.*, lead.* and key.* are named only if they differ from their
-// defaults, so that older clusters can restore the topic.
+// max.compaction.lag.ms, history.*, lead.*, key.* and deletion.protection are named only if they
+// differ from their defaults, so that older clusters can restore the topic.
 TopicConfig FormatTopicConfig(const CleanupPolicy& policy);
 
 // The feature of the highest format level that the settings need.

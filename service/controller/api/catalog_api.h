@@ -216,6 +216,8 @@ enum class ControllerError {
   kAccessDenied,
   // `quota` in the result says which partition quota the topic would exceed.
   kQuotaExceeded,
+  // The topic has deletion.protection. Nothing was done.
+  kDeletionProtected,
 };
 
 struct ExceededQuota {

@@ -112,7 +112,9 @@ void Fill(const CleanupPolicy& policy, wire::TopicSettings* message) {
   if (policy.compaction_lag_ms.has_value()) {
     message->set_compaction_lag_ms(*policy.compaction_lag_ms);
   }
-  message->set_hashes_keys(policy.hashes_keys);
+  message->set_hashes_keys(policy.hashes_keys());
+  message->set_hashes_first_component(policy.partitioner == KeyPartitioner::kPrefix);
+  message->set_deletion_protection(policy.deletion_protection);
   message->set_leases_keys(policy.leases_keys);
   message->set_history_ms(policy.history_ms);
   if (policy.history_bytes != kHistoryBytesDefault)
@@ -301,7 +303,11 @@ absl::StatusOr<CleanupPolicy> Read(const wire::TopicSettings& message) {
     }
     policy.compaction_lag_ms = message.compaction_lag_ms();
   }
-  policy.hashes_keys = message.hashes_keys();
+  if (message.hashes_keys()) {
+    policy.partitioner =
+        message.hashes_first_component() ? KeyPartitioner::kPrefix : KeyPartitioner::kMurmur2;
+  }
+  policy.deletion_protection = message.deletion_protection();
   policy.leases_keys = message.leases_keys();
   if (message.history_ms() < 0 || message.history_ms() > kPolicyMsMax) {
     return absl::DataLossError("it gives a topic a history that is out of range");

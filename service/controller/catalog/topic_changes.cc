@@ -77,14 +77,27 @@ Epoch InheritedEpoch(const Catalog& catalog, const Topic& topic) {
 }
 
 std::optional<Judgement> RefuseSettings(const Facts& facts, const CleanupPolicy& policy) {
-  const bool planted = Planted(Plant::kKeysHideLevelOfHistory) && policy.hashes_keys;
+  const bool planted = Planted(Plant::kKeysHideLevelOfHistory) && policy.hashes_keys();
   const Feature feature = planted ? Feature::kKeys : topics::FeatureOf(policy);
   const char* what = "topic settings and restores";
   if (feature == Feature::kCompactionLag) what = "topics with max.compaction.lag.ms";
   if (feature == Feature::kLead) what = "topics with lead.* settings";
   if (feature == Feature::kKeys) what = "topics with key.* settings";
   if (feature == Feature::kHistory) what = "topics with history.* settings";
+  if (feature == Feature::kPrefixPartitioner) what = "topics with key.partitioner=prefix";
+  if (feature == Feature::kDeletionProtection) what = "topics with deletion.protection";
   return RefuseFeature(facts, feature, what);
+}
+
+// The advice names the id, so that it cannot expose a later topic of that name.
+Judgement RefuseProtected(const Topic& topic, const char* verb) {
+  const std::string options =
+      absl::StrCat("--config=deletion.protection=false --topic-id=", topic.id.value());
+  return Refuse(ControllerError::kDeletionProtected,
+                absl::StrCat("the topic has deletion.protection=true, so it was not ", verb,
+                             "; to lift the protection, run: quorumctl topic alter ",
+                             topic.name[0] == '-' ? absl::StrCat(options, " -- ", topic.name)
+                                                  : absl::StrCat(topic.name, " ", options)));
 }
 
 // The refusal for a call that names no topic of a user; absent if it names one.
@@ -227,7 +240,7 @@ Judgement AddPartitions(const Facts& facts, Topic topic, uint32_t count) {
     return RefuseField("partitions", absl::StrCat("the topic has ", before,
                                                   " partitions, and none can be removed"));
   }
-  if (topic.policy.hashes_keys) {
+  if (topic.policy.hashes_keys()) {
     return RefuseField("partitions",
                        "cannot change with key.partitioner, because keys would hash elsewhere; "
                        "convert a backup with 'quorumctl rewrite --partitions'");
@@ -327,6 +340,9 @@ Judgement Judge(const Facts& facts, const TopicCreation& creation) {
     return Refuse(ControllerError::kUnknownTopic,
                   absl::StrCat("there is no topic ", creation.name, " to replace"));
   }
+  if (existing != nullptr && existing->policy.deletion_protection) {
+    return RefuseProtected(*existing, "replaced");
+  }
   const bool plain = *policy == CleanupPolicy() && creation.origins.empty() && existing == nullptr;
   if (!plain) {
     if (auto refusal = RefuseSettings(facts, *policy)) return *std::move(refusal);
@@ -361,6 +377,7 @@ Judgement Judge(const Facts& facts, const TopicAlteration& alteration) {
 Judgement Judge(const Facts& facts, const TopicRemoval& removal) {
   if (auto refusal = RefuseTarget(facts, removal, "deleted")) return *std::move(refusal);
   const Topic& topic = *facts.catalog.FindTopic(removal.name);
+  if (topic.policy.deletion_protection) return RefuseProtected(topic, "deleted");
   Judgement judgement;
   judgement.topic = topic.id;
   judgement.result.deleted = topic.id;

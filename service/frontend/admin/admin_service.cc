@@ -17,6 +17,7 @@
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/catalog_change.h"
 #include "service/frontend/routing/partition_lookup.h"
+#include "service/frontend/routing/topic_ids.h"
 #include "service/frontend/write/init_producer.h"
 
 namespace quorum::transport {
@@ -198,25 +199,24 @@ void ServeListTopics(const ClientCall<v1::ListTopicsRequest, v1::ListTopicsRespo
 
 void ServeDescribeTopic(const ClientCall<v1::DescribeTopicRequest, v1::DescribeTopicResponse>& call,
                         const std::function<void(v1::TopicKeyUsage*)>& report_keys) {
-  AwaitCatalog(
-      call.parts, call.options,
-      [call] { return call.parts.catalog.FindTopic(call.request.name()) != nullptr; },
-      [call, report_keys] {
-        const std::shared_ptr<const controller::TopicView> view =
-            call.parts.catalog.FindTopic(call.request.name());
-        if (view == nullptr) return call.Fail(UnknownTopic(call.parts, call.request.name()));
-        EncodeTopic(*view, call.response->mutable_topic());
-        EncodePartitions(*view, call.parts.hints, call.response->mutable_topic());
-        if (!call.request.with_keys()) return call.Finish(grpc::Status::OK);
-        v1::TopicKeyUsage* keys = call.response->mutable_keys();
-        keys->set_topic(view->name);
-        keys->set_topic_id(view->id.value());
-        keys->set_node_id(call.parts.self.self.id.value());
-        call.parts.workers.Post([call, report_keys, keys] {
-          report_keys(keys);
-          call.Finish(grpc::Status::OK);
-        });
-      });
+  ResolveTopic(call.parts, call.options, call.request.name(), 0, std::nullopt,
+               [call, report_keys](const CallOptions& /*resolved*/) {
+                 const std::shared_ptr<const controller::TopicView> view =
+                     call.parts.catalog.FindTopic(call.request.name());
+                 if (view == nullptr)
+                   return call.Fail(UnknownTopic(call.parts, call.request.name()));
+                 EncodeTopic(*view, call.response->mutable_topic());
+                 EncodePartitions(*view, call.parts.hints, call.response->mutable_topic());
+                 if (!call.request.with_keys()) return call.Finish(grpc::Status::OK);
+                 v1::TopicKeyUsage* keys = call.response->mutable_keys();
+                 keys->set_topic(view->name);
+                 keys->set_topic_id(view->id.value());
+                 keys->set_node_id(call.parts.self.self.id.value());
+                 call.parts.workers.Post([call, report_keys, keys] {
+                   report_keys(keys);
+                   call.Finish(grpc::Status::OK);
+                 });
+               });
 }
 
 void ServeUpgradeCluster(

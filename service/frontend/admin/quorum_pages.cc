@@ -139,14 +139,14 @@ void ServeDescribeQuorum(
     return call.Fail(
         InvalidField("page_token", "must be the next_page_token of a call with the same topics"));
   }
-  AwaitTopics(call.parts, request, call.options, [call, first] {
+  AwaitTopics(call.parts, request, call.options, [call, first](const CallOptions& resolved) {
     const auto page =
         std::make_shared<QuorumPage>(PlanQuorumPage(call.parts, call.request, *first));
     const auto finish = [call, page] {
       FinishQuorumPage(*page, call.response);
       call.Finish(grpc::Status::OK);
     };
-    ReadPartitions<DescribeQuorumTraits>(call.parts, page->request, call.options, call.response,
+    ReadPartitions<DescribeQuorumTraits>(call.parts, page->request, resolved, call.response,
                                          finish);
   });
 }

@@ -36,9 +36,7 @@ std::optional<CallError> CheckGet(const v1::GetRequest& request, TailStart* star
   }
   v1::TailRequest tail;
   tail.set_topic(request.topic());
-  tail.set_partition(request.has_partition()
-                         ? request.partition()
-                         : PartitionOfHash(KeyHash(KeyIn(request)), request.partition_count()));
+  tail.set_partition(request.partition());
   tail.set_offset(0);
   tail.set_end_offset(0);
   if (request.has_topic_id()) tail.set_topic_id(request.topic_id());
@@ -47,7 +45,9 @@ std::optional<CallError> CheckGet(const v1::GetRequest& request, TailStart* star
   return CheckTail(tail, start);
 }
 
-std::optional<CallError> CheckTopicOfGet(const GetCall& call, const CallOptions& options) {
+// With `partition_count`, also sets the partition of `start`.
+std::optional<CallError> CheckTopicOfGet(const GetCall& call, const CallOptions& options,
+                                         TailStart* start) {
   const v1::GetRequest& request = call.request;
   const auto found = LookUp(call.parts, options, request.topic(), 0, TopicIdIn(request));
   if (const auto* error = std::get_if<CallError>(&found)) return *error;
@@ -59,7 +59,9 @@ std::optional<CallError> CheckTopicOfGet(const GetCall& call, const CallOptions&
   FoundPartition named = std::get<FoundPartition>(found);
   named.id.index = request.partition();
   if (request.has_partition()) return CheckKeyPlace(named, "partition", KeyIn(request));
-  const auto topic = call.parts.catalog.FindTopic(std::get<FoundPartition>(found).id.topic);
+  start->partition.index =
+      PartitionOfKey(named.partitioner, KeyIn(request), request.partition_count());
+  const auto topic = call.parts.catalog.FindTopic(named.id.topic);
   if (topic == nullptr) return std::nullopt;
   const size_t count = topic->partitions.size();
   if (request.partition_count() == count) return std::nullopt;
@@ -190,8 +192,10 @@ void ServeGet(KeyTables& tables, const GetCall& call) {
   ResolveTopic(call.parts, call.options, request.topic(), highest, start.topic_id,
                [&tables, call, start](const CallOptions& resolved) {
                  if (resolved.cancelled()) return call.Fail(RoutedCall::Cancelled());
-                 if (const auto error = CheckTopicOfGet(call, resolved)) return call.Fail(*error);
-                 StartGet(tables, call, resolved, start);
+                 TailStart placed = start;
+                 if (const auto error = CheckTopicOfGet(call, resolved, &placed))
+                   return call.Fail(*error);
+                 StartGet(tables, call, resolved, placed);
                });
 }
 

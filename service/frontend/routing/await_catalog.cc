@@ -98,11 +98,13 @@ void AwaitCatalog(ClientParts& parts, const CallOptions& options, std::function<
 }
 
 void AwaitCurrentCatalog(ClientParts& parts, CallOptions options,
-                         std::function<void(const CallOptions&)> run) {
+                         std::function<void(const CallOptions&)> run, CatalogWait wait) {
   options.resolved = true;
   if (options.forwarded) return run(options);
   CallOptions shorter = options;
-  shorter.deadline = std::min(options.deadline, parts.clock.Now() + kCurrentWaitMax);
+  const MonoTime now = parts.clock.Now();
+  const Duration left = options.deadline - now;
+  shorter.deadline = now + std::min(wait == CatalogWait::kBrief ? left / 4 : left, kCurrentWaitMax);
   // The timer takes the call off the thread of a shard, on which the leader may have answered.
   const auto done = [&scheduler = parts.scheduler, options, run = std::move(run)](bool current) {
     CallOptions resolved = options;

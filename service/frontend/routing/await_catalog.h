@@ -29,10 +29,19 @@ void AwaitGoal(ClientParts& parts, const CallOptions& options, controller::Catal
 void AwaitCatalog(ClientParts& parts, const CallOptions& options, std::function<bool()> known,
                   std::function<void()> run);
 
+enum class CatalogWait {
+  // For a call that fails with a retryable error if the wait does.
+  kFull,
+  // A quarter of the call's time, for a call that then goes on with the catalog as it is. Otherwise
+  // a metadata log without a leader would turn its answer into a timeout.
+  kBrief,
+};
+
 // Waits until this node's catalog has every change that is committed now. Then calls `run` with
 // `options`, in which `catalog_current` says whether that has succeeded. A forwarded call does not
 // wait, because the node that forwarded it tries again.
 void AwaitCurrentCatalog(ClientParts& parts, CallOptions options,
-                         std::function<void(const CallOptions&)> run);
+                         std::function<void(const CallOptions&)> run,
+                         CatalogWait wait = CatalogWait::kFull);
 
 }  // namespace quorum::transport

@@ -41,6 +41,13 @@ CallError TopicExists(const controller::ControllerResult& result, const std::str
   return error;
 }
 
+CallError AboveQuota(const controller::ControllerResult& result) {
+  return CallError(v1::ERROR_REASON_QUOTA_EXCEEDED, result.message)
+      .With("quota", result.quota.pattern)
+      .With("limit", result.quota.limit)
+      .With("size", absl::StrCat(result.quota.size));
+}
+
 }  // namespace
 
 CallError ErrorOf(const controller::ControllerResult& result, const std::string& topic) {
@@ -99,10 +106,9 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
           .With("role", "admin")
           .Refused();
     case ControllerError::kQuotaExceeded:
-      return CallError(v1::ERROR_REASON_QUOTA_EXCEEDED, result.message)
-          .With("quota", result.quota.pattern)
-          .With("limit", result.quota.limit)
-          .With("size", absl::StrCat(result.quota.size));
+      return AboveQuota(result);
+    case ControllerError::kDeletionProtected:
+      return CallError(v1::ERROR_REASON_DELETION_PROTECTED, result.message).With("topic", topic);
     case ControllerError::kNone:
     case ControllerError::kUnsupportedLevel:
     case ControllerError::kFencedIncarnation:

@@ -60,9 +60,10 @@ std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const C
     return UnknownPartition(topic, partition, options.catalog_current || view->internal);
   }
   FoundPartition found{PartitionId{view->id, partition}, {}, view->policy.kind};
-  if (view->policy.hashes_keys)
+  if (view->policy.hashes_keys())
     found.hashed_partitions = static_cast<uint32_t>(view->partitions.size());
   found.leases_keys = view->policy.leases_keys;
+  found.partitioner = view->policy.partitioner;
   for (const ReplicaKey& key : view->partitions[partition].assignment) {
     found.replicas.push_back(key.id);
   }
@@ -77,7 +78,7 @@ std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const C
 std::optional<CallError> CheckKeyPlace(const FoundPartition& partition, const char* field,
                                        absl::string_view key) {
   if (partition.hashed_partitions <= 1) return std::nullopt;
-  const uint32_t right = PartitionOfHash(KeyHash(key), partition.hashed_partitions);
+  const uint32_t right = PartitionOfKey(partition.partitioner, key, partition.hashed_partitions);
   if (right == partition.id.index) return std::nullopt;
   return InvalidField(field,
                       absl::StrCat("the topic's key.partitioner puts \"", text::Shown(key),

@@ -30,6 +30,7 @@ struct FoundPartition {
   // The partition count of a topic with key.partitioner, and otherwise 0.
   uint32_t hashed_partitions = 0;
   bool leases_keys = false;
+  KeyPartitioner partitioner = KeyPartitioner::kNone;
 };
 
 // Returns an error about `field` if the topic's partitioner puts the key elsewhere.

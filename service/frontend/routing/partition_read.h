@@ -217,16 +217,18 @@ void ReadKnownPartitions(ClientParts& parts, const typename Traits::Request& req
   shared.countdown->End();
 }
 
-// AwaitCatalog for all topics of `request`, which must live until `run` has run.
+// AwaitCatalog and ResolveTopics for `request`, which must live until `run` has run.
 template <typename Request>
 void AwaitTopics(ClientParts& parts, const Request& request, const CallOptions& options,
-                 std::function<void()> run) {
+                 std::function<void(const CallOptions&)> run) {
   const auto known = [&parts, &request] {
     return std::all_of(request.topics().begin(), request.topics().end(), [&](const auto& topic) {
       return parts.catalog.FindTopic(topic.topic()) != nullptr;
     });
   };
-  AwaitCatalog(parts, options, known, std::move(run));
+  AwaitCatalog(parts, options, known, [&parts, &request, options, run = std::move(run)] {
+    ResolveTopics(parts, options, request, run);
+  });
 }
 
 // Fills `response`. `request` and `response` must live until `done` has run.
@@ -237,8 +239,7 @@ void ReadPartitions(ClientParts& parts, const typename Traits::Request& request,
   const auto read = [&parts, &request, response, done = std::move(done)](const auto& resolved) {
     ReadKnownPartitions<Traits>(parts, request, resolved, response, done);
   };
-  AwaitTopics(parts, request, options,
-              [&parts, &request, options, read] { ResolveTopics(parts, options, request, read); });
+  AwaitTopics(parts, request, options, read);
 }
 
 }  // namespace quorum::transport

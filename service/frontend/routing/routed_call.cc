@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "service/base/plant.h"
 #include "service/frontend/routing/await_catalog.h"
 #include "service/frontend/routing/partition_lookup.h"
 
@@ -47,13 +48,18 @@ void RoutedCall::Begin() {
   std::variant<FoundPartition, CallError> found = Find();
   if (const auto* error = std::get_if<CallError>(&found)) {
     const bool maybe_behind = error->reason() == v1::ERROR_REASON_LEADER_NOT_AVAILABLE;
-    if (!maybe_behind || options_.resolved || !parts_.catalog.CaughtUp()) return Refuse(*error);
-    return AwaitCurrentCatalog(parts_, options_,
-                               [self = shared_from_this()](const CallOptions& resolved) {
-                                 self->options_.resolved = true;
-                                 self->options_.catalog_current = resolved.catalog_current;
-                                 self->Begin();
-                               });
+    const bool denies = error->reason() == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION &&
+                        !Planted(Plant::kLaggingCatalogDeniesTopic);
+    if (!(maybe_behind || denies) || options_.resolved || !parts_.catalog.CaughtUp())
+      return Refuse(*error);
+    return AwaitCurrentCatalog(
+        parts_, options_,
+        [self = shared_from_this()](const CallOptions& resolved) {
+          self->options_.resolved = true;
+          self->options_.catalog_current = resolved.catalog_current;
+          self->Begin();
+        },
+        denies ? CatalogWait::kBrief : CatalogWait::kFull);
   }
   partition_ = std::get<FoundPartition>(std::move(found));
   if (options_.may_forward) avoided_ = parts_.liveness.UnresponsiveNodes(parts_.clock.Now());

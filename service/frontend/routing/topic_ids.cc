@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/plant.h"
 #include "service/frontend/routing/partition_lookup.h"
 
 namespace quorum::transport {
@@ -37,6 +38,13 @@ bool IsAheadOfCatalog(const ClientParts& parts, const std::string& topic, uint32
   return partition >= view->partitions.size() && !view->internal;
 }
 
+// A node that is still loading the catalog denies nothing (UnknownTopic).
+bool MustConfirmAbsence(const ClientParts& parts, const CallOptions& options,
+                        const std::string& topic) {
+  return parts.catalog.FindTopic(topic) == nullptr && !topic.empty() && !options.resolved &&
+         parts.catalog.CaughtUp() && !Planted(Plant::kLaggingCatalogDeniesTopic);
+}
+
 void ResolveTopic(ClientParts& parts, const CallOptions& options, const std::string& topic,
                   uint32_t partition, std::optional<TopicId> wanted,
                   std::function<void(const CallOptions&)> run) {
@@ -44,8 +52,11 @@ void ResolveTopic(ClientParts& parts, const CallOptions& options, const std::str
   AwaitCatalog(parts, options, known,
                [&parts, options, topic, partition, wanted, run = std::move(run)] {
                  // Checked first, because `parts` may be destroyed soon after a call was cancelled.
-                 if (options.cancelled() || !IsAheadOfCatalog(parts, topic, partition, wanted))
-                   return run(options);
+                 if (options.cancelled()) return run(options);
+                 if (MustConfirmAbsence(parts, options, topic)) {
+                   return AwaitCurrentCatalog(parts, options, run, CatalogWait::kBrief);
+                 }
+                 if (!IsAheadOfCatalog(parts, topic, partition, wanted)) return run(options);
                  AwaitCurrentCatalog(parts, options, run);
                });
 }

@@ -8,7 +8,8 @@
 // ResolveTopic or ResolveTopics.
 //
 // Clients take UNKNOWN_TOPIC_OR_PARTITION as final too, and a topic can grow. So an index above the
-// known partitions waits in the same way.
+// known partitions waits in the same way. So does an unknown topic, which another client may just
+// have created, but only briefly: if the controller does not answer, the node denies the topic.
 //
 // Thread: any.
 
@@ -50,6 +51,10 @@ std::optional<TopicId> TopicIdIn(const Message& message) {
 bool IsAheadOfCatalog(const ClientParts& parts, const std::string& topic, uint32_t partition,
                       std::optional<TopicId> wanted);
 
+// Whether this node would deny the topic although it has not asked the controller for this call.
+bool MustConfirmAbsence(const ClientParts& parts, const CallOptions& options,
+                        const std::string& topic);
+
 // Calls `run` with the options for LookUp, when this node's catalog can judge the partition and
 // the topic id, or when the call has no time left.
 void ResolveTopic(ClientParts& parts, const CallOptions& options, const std::string& topic,
@@ -60,7 +65,10 @@ void ResolveTopic(ClientParts& parts, const CallOptions& options, const std::str
 template <typename Request, typename Run>
 void ResolveTopics(ClientParts& parts, const CallOptions& options, const Request& request,
                    Run run) {
+  if (options.resolved) return run(options);
+  bool lacks_topic = false;
   for (const auto& topic : request.topics()) {
+    lacks_topic = lacks_topic || MustConfirmAbsence(parts, options, topic.topic());
     uint32_t highest = 0;
     for (const auto& entry : topic.partitions()) {
       if constexpr (std::is_same_v<decltype(entry), const uint32_t&>) {
@@ -72,6 +80,7 @@ void ResolveTopics(ClientParts& parts, const CallOptions& options, const Request
     if (!IsAheadOfCatalog(parts, topic.topic(), highest, TopicIdIn(topic))) continue;
     return AwaitCurrentCatalog(parts, options, std::move(run));
   }
+  if (lacks_topic) return AwaitCurrentCatalog(parts, options, std::move(run), CatalogWait::kBrief);
   run(options);
 }
 

@@ -246,6 +246,52 @@ TEST_F(UpgradeTest, LeadSettings_NeedLevelTwo) {
   EXPECT_EQ(topics::ParseTopicConfig(topics::FormatTopicConfig(policy)).value(), policy);
 }
 
+TEST_F(UpgradeTest, PrefixPartitionerAndProtection_NeedLevelSevenBesideAnyOtherSetting) {
+  Renew({1, 2, 3, 4});
+  ASSERT_EQ(Upgrade({6, {}}).format_level, 6u);
+  const topics::TopicConfig keys = {
+      {"cleanup.policy", "compact"}, {"history.ms", "5"}, {"key.partitioner", "murmur2"}};
+  topics::TopicConfig by_prefix = keys;
+  by_prefix["key.partitioner"] = "prefix";
+  const topics::TopicConfig protect = {{"deletion.protection", "true"}};
+  Spread(Creation("keys", keys));
+  EXPECT_EQ(Create(Creation("tenants", by_prefix)).error, Error::kLevelTooLow);
+  EXPECT_EQ(Create(Creation("plain", protect)).error, Error::kLevelTooLow);
+  EXPECT_EQ(Alter("keys", protect).error, Error::kLevelTooLow);
+  ASSERT_EQ(Upgrade().format_level, kFormatLevelMax);
+  Spread(Creation("tenants", by_prefix));
+  EXPECT_EQ(Alter("tenants", protect).error, Error::kNone);
+  EXPECT_EQ(Alter("tenants", keys).field, "config");
+  EXPECT_EQ(Alter("keys", by_prefix).field, "config");
+  Fold();
+  Restart(4);
+  const CleanupPolicy policy = CatalogOf(observer()).FindTopic("tenants")->policy;
+  EXPECT_EQ(policy.partitioner, KeyPartitioner::kPrefix);
+  EXPECT_TRUE(policy.deletion_protection);
+  EXPECT_EQ(topics::ParseTopicConfig(topics::FormatTopicConfig(policy)).value(), policy);
+}
+
+TEST_F(CleanupTest, ProtectedTopic_IsNeitherDeletedNorReplacedUntilThatIsLifted) {
+  TopicCreation restore = Creation("a", {{"deletion.protection", "true"}});
+  restore.replaces = Spread(Creation("a")).topic;
+  const ControllerResult made = Create(restore);
+  ASSERT_EQ(made.error, Error::kNone);
+  // The retry of the replacement that has made the topic replaces nothing.
+  EXPECT_EQ(Create(restore).error, Error::kNone);
+  restore.replaces = made.topic->id;
+  EXPECT_EQ(Create(restore).error, Error::kDeletionProtected);
+  EXPECT_EQ(Alter("a", {{"cleanup.policy", "delete"}}).error, Error::kNone);
+  TopicRemoval removal;
+  removal.name = "a";
+  const ControllerResult refused = cluster_.Ask(removal);
+  EXPECT_EQ(refused.error, Error::kDeletionProtected);
+  EXPECT_NE(refused.message.find("quorumctl topic alter a --config=deletion.protection=false"),
+            std::string::npos);
+  EXPECT_EQ(Alter("a", {{"deletion.protection", "yes"}}).field, "config");
+  EXPECT_EQ(Alter("a", {{"deletion.protection", "false"}}).error, Error::kNone);
+  EXPECT_EQ(cluster_.Ask(removal).deleted, made.topic->id);
+}
+
 TEST_F(CleanupTest, LeadSettings_OutOfRangeOrAtOdds_AreRefused) {
   Spread(Creation("jobs", {{"lead.timeout.ms", "20000"}, {"lead.grace.ms", "15000"}}));
   const topics::TopicConfig wrong[] = {{{"lead.timeout.ms", "499"}, {"lead.grace.ms", "0"}},

@@ -26,7 +26,7 @@ bool MayLag(const SimOptions& options) {
 }
 
 PartitionId PlaceOfKey(const controller::Topic& topic, const std::string& key) {
-  return {topic.id, PartitionOfHash(KeyHash(key), topic.partition_count)};
+  return {topic.id, PartitionOfKey(topic.policy.partitioner, key, topic.partition_count)};
 }
 
 template <typename Request>
@@ -34,7 +34,7 @@ Request RequestAbout(const controller::Topic& topic, std::optional<PartitionId> 
   Request request;
   request.set_topic(topic.name);
   request.set_topic_id(topic.id.value());
-  if (partition.has_value() && !topic.policy.hashes_keys) request.set_partition(partition->index);
+  if (partition.has_value() && !topic.policy.hashes_keys()) request.set_partition(partition->index);
   return request;
 }
 
@@ -45,7 +45,9 @@ KeyUsers::KeyUsers(World* world, size_t nodes, Prng prng)
       nodes_(nodes),
       prng_(prng),
       oracle_(world),
-      lockers_(world, &oracle_, nodes, prng.Fork("lockers")) {
+      lockers_(world, &oracle_, nodes, prng.Fork("lockers")),
+      owners_(world, &oracle_, nodes, prng.Fork("owners"),
+              [this](const controller::Topic& topic) { return DrawKey(topic, std::nullopt); }) {
   for (size_t i = 0; i < kWatchers; ++i) {
     watchers_.push_back(std::make_unique<KeyWatcher>(world, &oracle_, nodes,
                                                      prng_.Fork(absl::StrCat("watcher ", i))));
@@ -90,9 +92,10 @@ void KeyUsers::Act() {
 // key that may have a lease is written.
 std::string KeyUsers::DrawKey(const controller::Topic& topic, std::optional<uint32_t> partition) {
   for (uint64_t tries = 0;; ++tries) {
-    const std::string key =
-        absl::StrCat(prng_.Chance(700'000) ? "a/" : "b/", abandons_ ? "late-" : "",
-                     prng_.Below(1 + prng_.Below(4 + tries)));
+    std::string key = absl::StrCat(prng_.Chance(700'000) ? "a/" : "b/", abandons_ ? "late-" : "",
+                                   prng_.Below(1 + prng_.Below(4 + tries)));
+    // The prefix "a" then covers two first components.
+    if (world_.options.keys.by_prefix && prng_.Chance(300'000)) key.insert(0, "a");
     if (PlaceOfKey(topic, key).index == partition.value_or(PlaceOfKey(topic, key).index))
       return key;
   }
@@ -136,7 +139,7 @@ void KeyUsers::Get(const controller::Topic& topic) {
 void KeyUsers::List(const controller::Topic& topic) {
   const auto listing = std::make_shared<Listing>();
   listing->request = RequestAbout<v1::ListRequest>(topic, std::nullopt);
-  listing->request.set_prefix(prng_.Chance(500'000) ? "" : "a/");
+  listing->request.set_prefix(DrawPrefix(world_.options.keys, prng_));
   for (uint32_t index = 0; index < topic.partition_count; ++index) {
     listing->from.push_back(oracle_.Acknowledged({topic.id, index}));
   }
@@ -182,7 +185,7 @@ void KeyUsers::History(const controller::Topic& topic) {
   };
   const auto past = std::make_shared<Past>();
   past->request = RequestAbout<v1::HistoryRequest>(topic, std::nullopt);
-  past->request.set_prefix(prng_.Chance(500'000) ? "" : "a/");
+  past->request.set_prefix(DrawPrefix(world_.options.keys, prng_));
   if (prng_.Chance(600'000)) draw(past->request.mutable_since());
   if (prng_.Chance(500'000)) draw(past->request.mutable_until());
   for (uint32_t i = 0; i < topic.partition_count; ++i)
@@ -332,6 +335,7 @@ void KeyUsers::AddWrite(const controller::Topic& topic, const std::string& key,
 void KeyUsers::AbandonLeases() {
   abandons_ = true;
   lockers_.Heal();
+  owners_.Stop();
   for (const auto& watcher : watchers_) watcher->Heal();
 }
 
@@ -368,7 +372,8 @@ std::string KeyUsers::WhatHasNotExpired() {
 
 std::string KeyUsers::WhatIsMissing() {
   oracle_.Advance();
-  if (calls_ + lockers_.calls() > 0) return "a call of KeyService is not answered";
+  if (calls_ + lockers_.calls() + owners_.calls() > 0)
+    return "a call of KeyService is not answered";
   for (const auto& watcher : watchers_) {
     if (std::string missing = watcher->WhatIsMissing(); !missing.empty()) return missing;
   }
@@ -379,13 +384,15 @@ void KeyUsers::OnRecovered() {
   ++recoveries_;
   oracle_.OnRecovered();
   lockers_.OnRecovered();
+  // A recovery voids their grants and positions.
+  owners_.Stop();
   for (const auto& watcher : watchers_) watcher->Reconnect();
 }
 
 size_t KeyUsers::pending() const {
   // Each partition may have a refresh, an expiry and a call of each user. The reads of a closed
   // stream wait for their deadlines.
-  size_t each = 2 + 2 * (calls_ + lockers_.calls());
+  size_t each = 2 + 2 * (calls_ + lockers_.calls() + owners_.calls());
   for (const auto& watcher : watchers_) each += 2 * watcher->streams();
   return each * world_.catalog.partitions().size();
 }

@@ -19,6 +19,7 @@
 #include "quorum/v1/key.pb.h"
 #include "service/base/prng.h"
 #include "service/controller/catalog/catalog.h"
+#include "tests/sim/clients/key_owners.h"
 #include "tests/sim/clients/key_watcher.h"
 #include "tests/sim/clients/lockers.h"
 #include "tests/sim/oracles/oracle_keys.h"
@@ -97,6 +98,7 @@ class KeyUsers {
   Prng prng_;
   KeyOracle oracle_;
   Lockers lockers_;
+  KeyOwners owners_;
   std::vector<std::unique_ptr<KeyWatcher>> watchers_;
   std::vector<ProducerStamp> free_stamps_;
   int64_t stamp_ids_ = 0;

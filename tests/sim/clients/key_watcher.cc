@@ -3,10 +3,13 @@
 #include <google/protobuf/text_format.h>
 #include <grpcpp/impl/codegen/proto_utils.h>
 
+#include <algorithm>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/base/key_hash.h"
 #include "service/frontend/keys/table/key_tokens.h"
 #include "service/rpc/messages.h"
 
@@ -23,6 +26,11 @@ const controller::Topic* OldestKeyTopic(const World& world) {
   return nullptr;
 }
 
+std::string DrawPrefix(const KeyOptions& keys, Prng& prng) {
+  if (prng.Chance(500'000)) return keys.by_prefix && prng.Chance(500'000) ? "a" : "";
+  return "a/";
+}
+
 std::string TextOf(const google::protobuf::Message& message) {
   google::protobuf::TextFormat::Printer printer;
   printer.SetSingleLineMode(true);
@@ -33,7 +41,7 @@ std::string TextOf(const google::protobuf::Message& message) {
 
 KeyWatcher::KeyWatcher(World* world, KeyOracle* oracle, size_t nodes, Prng prng)
     : world_(*world), oracle_(*oracle), nodes_(nodes), prng_(prng) {
-  request_.set_prefix(prng_.Chance(500'000) ? "" : "a/");
+  request_.set_prefix(DrawPrefix(world_.options.keys, prng_));
   request_.mutable_progress_interval()->set_nanos(500'000'000);
   Reconnect();
 }
@@ -57,7 +65,14 @@ void KeyWatcher::Connect() {
   request_.set_topic_id(topic->id.value());
   if (!healed_ && prng_.Chance(300'000)) request_.clear_resume_token();
   from_.clear();
+  partitions_.clear();
+  const bool has_one = topic->policy.partitioner == KeyPartitioner::kPrefix &&
+                       absl::EndsWith(request_.prefix(), "/");
+  const uint32_t home =
+      PartitionOfKey(KeyPartitioner::kPrefix, request_.prefix(), topic->partition_count);
   for (uint32_t index = 0; index < topic->partition_count; ++index) {
+    if (has_one && index != home) continue;
+    partitions_.push_back(index);
     from_.push_back(oracle_.Acknowledged({topic->id, index}));
   }
   // Watchers share a feed only on the same node.
@@ -88,7 +103,9 @@ void KeyWatcher::OnMessage(const v1::WatchResponse& message) {
   if (message.reset()) map_.clear();
   const auto before = synced_ && !message.reset() ? Positions() : std::vector<OffsetAndEpoch>();
   for (const v1::KeyEntry& entry : message.entries()) {
-    if (!before.empty() && Offset(entry.offset()) < before.at(entry.partition()).offset) {
+    const auto place = static_cast<size_t>(
+        std::find(partitions_.begin(), partitions_.end(), entry.partition()) - partitions_.begin());
+    if (!before.empty() && Offset(entry.offset()) < before.at(place).offset) {
       world_.failure.Report("watch", entry.key(), " comes with a write below the last token");
     }
     map_[{entry.partition(), entry.key()}] = entry;
@@ -100,7 +117,7 @@ void KeyWatcher::OnMessage(const v1::WatchResponse& message) {
   if (synced_ && positions.size() != from_.size())
     world_.failure.Report("watch", "a token lacks partitions");
   for (uint32_t index = 0; synced_ && index < positions.size(); ++index) {
-    const PartitionId partition{TopicId(message.topic_id()), index};
+    const PartitionId partition{TopicId(message.topic_id()), partitions_.at(index)};
     if (positions[index].offset < from_.at(index))
       world_.failure.Report("watch", ToText(partition), " is synced too early");
     oracle_.CheckWatched(partition, request_.prefix(), positions[index].offset, map_);
@@ -126,10 +143,10 @@ std::string KeyWatcher::WhatIsMissing() const {
   if (!synced_ || request_.topic_id() != topic->id.value()) return "a watcher is not synced";
   const std::vector<OffsetAndEpoch> positions = Positions();
   for (uint32_t index = 0; index < positions.size(); ++index) {
-    const ReplicaLog& log = world_.oracle.Committed({topic->id, index});
+    const ReplicaLog& log = world_.oracle.Committed({topic->id, partitions_.at(index)});
     if (log.HasData(positions[index].offset, log.end())) {
       return absl::StrCat("a watcher stands at ", positions[index].offset.value(), " of partition ",
-                          index);
+                          partitions_[index]);
     }
   }
   return "";

@@ -23,6 +23,9 @@ namespace quorum::sim {
 // The topic that the clients of KeyService use; null if there is none.
 const controller::Topic* OldestKeyTopic(const World& world);
 
+// For a List, a Watch or a History.
+std::string DrawPrefix(const KeyOptions& keys, Prng& prng);
+
 // For the trace. DebugString differs between processes, and would change the hash of a run.
 std::string TextOf(const google::protobuf::Message& message);
 
@@ -54,7 +57,9 @@ class KeyWatcher {
   v1::WatchRequest request_;
   KeyOracle::Map map_;
   bool synced_ = false;
-  // For each partition: what was acknowledged when the stream was opened.
+  // The partitions that the stream must cover, in the order of its tokens.
+  std::vector<uint32_t> partitions_;
+  // For each of them: what was acknowledged when the stream was opened.
   std::vector<Offset> from_;
   std::shared_ptr<transport::PeerStream> stream_;
   // Tells old callbacks that their stream has ended.

@@ -93,8 +93,8 @@ void Lockers::Begin(Locker* locker) {
 void Lockers::Acquire(Locker* locker, v1::Turn turn) {
   const controller::Topic* topic = LockTopic();
   if (topic == nullptr) return Begin(locker);
-  const PartitionId partition{topic->id,
-                              PartitionOfHash(KeyHash(kLockKey), topic->partition_count)};
+  const PartitionId partition{
+      topic->id, PartitionOfKey(topic->policy.partitioner, kLockKey, topic->partition_count)};
   KeyOracle::Txn txn{partition, {}, oracle_.Acknowledged(partition), world_.queue.now()};
   txn.request.set_topic(topic->name);
   txn.request.set_topic_id(topic->id.value());

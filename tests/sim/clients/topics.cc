@@ -241,7 +241,8 @@ void Topics::DrawCleanup(controller::TopicCreation* creation) {
   creation->config = DrawTopicConfig(keys.users > 0 ? Kind::kCompact : drawn, world_, prng_);
   if (keys.users > 0 && IsAllowed(Feature::kKeys, world_) &&
       prng_.Chance(keys.leases ? 900'000 : 500'000)) {
-    creation->config["key.partitioner"] = "murmur2";
+    const bool by_prefix = keys.by_prefix && IsAllowed(Feature::kPrefixPartitioner, world_);
+    creation->config["key.partitioner"] = by_prefix ? "prefix" : "murmur2";
     if (keys.leases) creation->config["key.leases"] = "true";
   }
   if (!prng_.Chance(world_.options.snapshots.restore_ppm)) return;

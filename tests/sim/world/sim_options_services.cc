@@ -113,6 +113,13 @@ void DrawKeyUsers(Prng prng, SimOptions* options) {
       options->seed >= kFirstLockSeed && keys.leases && locks.Chance(500'000)) {
     keys.lockers = static_cast<int>(locks.Between(2, 5));
   }
+  if (Prng owners = prng.Fork("owners"); options->seed >= kFirstOwnerSeed) {
+    keys.by_prefix = owners.Chance(500'000);
+    // A topic with leases takes no plain append, and a tiny table of producers forgets a stamp.
+    if (!keys.leases && options->producers.table_max >= 10'000) {
+      keys.owners = static_cast<int>(owners.Between(2, 3));
+    }
+  }
   // A partition must remember a stamp while its write is retried, and wrong clocks jump by a year
   // in each direction (docs/internals/keys.md, "Stamps").
   options->producers.expiry = std::chrono::hours(3 * 365 * 24);

@@ -22,7 +22,9 @@ std::string DescribeKeys(const SimOptions& options) {
       " page=", keys.page_entries_max, " backlog=", keys.backlog_bytes_max,
       " memory=", keys.memory_max, keys.without_commit_ppm > 0 ? " without-commit" : "",
       keys.late_commit_ppm > 0 ? " late-commits" : "",
-      keys.lockers > 0 ? absl::StrCat(" lockers=", keys.lockers) : "");
+      keys.lockers > 0 ? absl::StrCat(" lockers=", keys.lockers) : "",
+      keys.owners > 0 ? absl::StrCat(" owners=", keys.owners) : "",
+      keys.by_prefix ? " by-prefix" : "");
 }
 
 }  // namespace

@@ -104,6 +104,8 @@ constexpr CounterName kNames[] = {
     {"gets checked"},
     {"reads of keys checked", kOptional},
     {"txns checked", kOptional},
+    {"writes of owners", kOptional},
+    {"writes of replaced owners", kOptional},
     {"failed conditions checked", kOptional},
     {"watched maps checked", kOptional},
     {"expiries checked", kOptional},

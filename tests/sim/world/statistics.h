@@ -77,6 +77,8 @@ enum class Counter : size_t {
   kGetsChecked,
   kKeyReadsChecked,
   kTxnsChecked,
+  kWritesOfOwners,
+  kWritesOfReplacedOwners,
   kFailedConditionsChecked,
   kWatchedMapsChecked,
   kExpiriesChecked,

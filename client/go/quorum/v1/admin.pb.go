@@ -796,6 +796,10 @@ type CreateTopicRequest struct {
 	// partition of its hash, and `key.leases=true` allows TTLs (key.proto). Neither can change later.
 	// With `compact` and format level 6, `history.ms` and `history.bytes` keep the newest records
 	// uncompacted (history.proto).
+	// With format level 7, `key.partitioner=prefix` hashes only a key's first component: the key up to,
+	// but without, the first `/` after its first byte, or else the whole key. Also with format level 7,
+	// `deletion.protection=true` makes DeleteTopic and `replace_topic_id` fail with DELETION_PROTECTED.
+	// It stops no trim, retention or deletion of keys.
 	Config map[string]string `protobuf:"bytes,8,rep,name=config,proto3" json:"config,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// For a restore: at most one origin per partition. A partition with an origin refuses appends
 	// with RESTORING until its records are uploaded. A partition without one begins empty.

@@ -36,7 +36,8 @@ type CommitRequest struct {
 	Retry bool `protobuf:"varint,3,opt,name=retry,proto3" json:"retry,omitempty"`
 	// Optional, with `retry`: an offset below which the partition was committed before the first
 	// attempt, such as that of an earlier entry. A partition that has evicted producers needs it to
-	// prove that it has not forgotten this stamp. Otherwise it may answer COMMIT_UNKNOWN.
+	// prove that it has not forgotten this stamp. Otherwise it may answer COMMIT_UNKNOWN. With
+	// `key.partitioner=prefix`, it counts only if `txn` names its partition.
 	CommittedOffset int64 `protobuf:"varint,4,opt,name=committed_offset,json=committedOffset,proto3" json:"committed_offset,omitempty"`
 	// The leader epoch of that entry.
 	CommittedEpoch int64 `protobuf:"varint,5,opt,name=committed_epoch,json=committedEpoch,proto3" json:"committed_epoch,omitempty"`

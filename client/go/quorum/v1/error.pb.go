@@ -240,7 +240,8 @@ const (
 	// (bytes).
 	ErrorReason_ERROR_REASON_RECORD_TOO_LARGE ErrorReason = 8
 	// RESOURCE_EXHAUSTED: a queue or buffer of the server is full, or the caller is over its quota.
-	// Retry after the wait in RetryInfo.
+	// Retry after the wait in RetryInfo. Metadata: cause (the name of the limit, as in
+	// docs/operations/sizing.md, "Which limit refuses a call"; absent from nodes older than 0.9.0).
 	ErrorReason_ERROR_REASON_THROTTLED ErrorReason = 9
 	// RESOURCE_EXHAUSTED: the disks of a majority of the partition's voters are nearly full. Retry
 	// after the wait in RetryInfo, and tell an operator. Appends succeed again once the disks have
@@ -411,6 +412,9 @@ const (
 	// has removed some, perhaps between two pages. Start again with a time from `complete_since` on,
 	// or use a backup. Metadata: complete_since (the earliest time that works, in RFC 3339).
 	ErrorReason_ERROR_REASON_HISTORY_COMPACTED ErrorReason = 52
+	// FAILED_PRECONDITION: the topic has `deletion.protection=true`, so it can be neither deleted nor
+	// replaced. If you mean this topic, set that to false with AlterTopic first. Metadata: topic.
+	ErrorReason_ERROR_REASON_DELETION_PROTECTED ErrorReason = 53
 )
 
 // Enum value maps for ErrorReason.
@@ -469,6 +473,7 @@ var (
 		50: "ERROR_REASON_SCAN_LIMIT_EXCEEDED",
 		51: "ERROR_REASON_CONDITION_FAILED",
 		52: "ERROR_REASON_HISTORY_COMPACTED",
+		53: "ERROR_REASON_DELETION_PROTECTED",
 	}
 	ErrorReason_value = map[string]int32{
 		"ERROR_REASON_UNSPECIFIED":                0,
@@ -524,6 +529,7 @@ var (
 		"ERROR_REASON_SCAN_LIMIT_EXCEEDED":        50,
 		"ERROR_REASON_CONDITION_FAILED":           51,
 		"ERROR_REASON_HISTORY_COMPACTED":          52,
+		"ERROR_REASON_DELETION_PROTECTED":         53,
 	}
 )
 
@@ -589,7 +595,7 @@ const file_quorum_v1_error_proto_rawDesc = "" +
 	"\x1aERROR_CODE_DUPLICATE_VOTER\x10~\x12\x1e\n" +
 	"\x1aERROR_CODE_VOTER_NOT_FOUND\x10\x7f\x12\"\n" +
 	"\x1dERROR_CODE_FENCED_INCARNATION\x10\xe8\a\x12'\n" +
-	"\"ERROR_CODE_INCONSISTENT_LANE_COUNT\x10\xe9\a*\xaf\x0e\n" +
+	"\"ERROR_CODE_INCONSISTENT_LANE_COUNT\x10\xe9\a*\xd4\x0e\n" +
 	"\vErrorReason\x12\x1c\n" +
 	"\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cERROR_REASON_INVALID_REQUEST\x10\x01\x12(\n" +
@@ -644,7 +650,8 @@ const file_quorum_v1_error_proto_rawDesc = "" +
 	" ERROR_REASON_GROUP_LIMIT_REACHED\x101\x12$\n" +
 	" ERROR_REASON_SCAN_LIMIT_EXCEEDED\x102\x12!\n" +
 	"\x1dERROR_REASON_CONDITION_FAILED\x103\x12\"\n" +
-	"\x1eERROR_REASON_HISTORY_COMPACTED\x104B|\n" +
+	"\x1eERROR_REASON_HISTORY_COMPACTED\x104\x12#\n" +
+	"\x1fERROR_REASON_DELETION_PROTECTED\x105B|\n" +
 	"\fio.quorum.v1B\n" +
 	"ErrorProtoP\x01Z9github.com/quorum-log/quorum/client/go/quorum/v1;quorumv1\xaa\x02\tQuorum.V1\xca\x02\tQuorum\\V1\xea\x02\n" +
 	"Quorum::V1b\x06proto3"

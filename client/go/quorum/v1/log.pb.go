@@ -2104,9 +2104,10 @@ type GetRequest_Partition struct {
 }
 
 type GetRequest_PartitionCount struct {
-	// The number of partitions over which the writers spread their keys. The node hashes the whole
-	// key as the libraries do, with Kafka's murmur2. If the topic has another number, the result is
-	// INVALID_REQUEST, because a key that growth has moved would look absent.
+	// The number of partitions over which the writers spread their keys. The node hashes the key as
+	// the libraries do, with Kafka's murmur2: its first component with `key.partitioner=prefix`, and
+	// otherwise all of it. If the topic has another number, the result is INVALID_REQUEST, because a
+	// key that growth has moved would look absent.
 	PartitionCount uint32 `protobuf:"varint,5,opt,name=partition_count,json=partitionCount,proto3,oneof"`
 }
 

@@ -40,7 +40,8 @@ type TurnServiceClient interface {
 	// to acquire, before further waiters are called. The call writes nothing, and is safe to repeat.
 	//
 	// It needs the roles of an acquire, and counts against the read quota. It fails with THROTTLED if
-	// the leader has 4,096 waiters in the topic, and with UNIMPLEMENTED at a node older than 0.8.0.
+	// the leader has 4,096 waiters in the topic, or a node on the way as many as its memory allows.
+	// It fails with UNIMPLEMENTED at a node older than 0.8.0.
 	// After either, acquire without `turn`. Other errors are those of KeyService.
 	AwaitTurn(ctx context.Context, in *AwaitTurnRequest, opts ...grpc.CallOption) (*AwaitTurnResponse, error)
 }
@@ -78,7 +79,8 @@ type TurnServiceServer interface {
 	// to acquire, before further waiters are called. The call writes nothing, and is safe to repeat.
 	//
 	// It needs the roles of an acquire, and counts against the read quota. It fails with THROTTLED if
-	// the leader has 4,096 waiters in the topic, and with UNIMPLEMENTED at a node older than 0.8.0.
+	// the leader has 4,096 waiters in the topic, or a node on the way as many as its memory allows.
+	// It fails with UNIMPLEMENTED at a node older than 0.8.0.
 	// After either, acquire without `turn`. Other errors are those of KeyService.
 	AwaitTurn(context.Context, *AwaitTurnRequest) (*AwaitTurnResponse, error)
 	mustEmbedUnimplementedTurnServiceServer()

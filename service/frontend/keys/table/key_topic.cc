@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/format_level.h"
 #include "service/base/key_hash.h"
+#include "service/base/plant.h"
 #include "service/frontend/read/list_offsets.h"
 #include "service/frontend/routing/await_catalog.h"
 #include "service/frontend/routing/leader_watermark.h"
@@ -54,21 +55,28 @@ bool MayBeOutdated(const ClientParts& parts, const AskedTopic& asked) {
   const auto view = parts.catalog.FindTopic(asked.name);
   return view == nullptr || !HasLevel(parts, asked) ||
          IsAheadOfCatalog(parts, asked.name, asked.partition.value_or(0), asked.id) ||
-         (asked.needs_all && !asked.partition.has_value() && !view->policy.hashes_keys);
+         (asked.needs_all && !asked.partition.has_value() && !view->policy.hashes_keys());
+}
+
+// Whether all keys with this prefix have one first component. `acme` also matches `acme2/db`.
+bool IsInOnePartition(const CleanupPolicy& policy, absl::string_view prefix) {
+  return policy.partitioner == KeyPartitioner::kPrefix &&
+         (FirstComponent(prefix).size() < prefix.size() ||
+          (Planted(Plant::kOpenComponentHasOnePartition) && !prefix.empty()));
 }
 
 }  // namespace
 
 std::variant<FoundPartition, CallError> KeyTopic::PlaceOf(absl::string_view key) const {
   const auto count = static_cast<uint32_t>(view->partitions.size());
-  if (!partition.has_value() && count > 1 && !view->policy.hashes_keys) {
+  if (!partition.has_value() && count > 1 && !view->policy.hashes_keys()) {
     return InvalidField(
         "partition",
         absl::StrCat("is required, because the topic has ", count,
                      " partitions and no key.partitioner: name one, as in ", view->name,
                      ":0, or use a topic of 'quorumctl topic create NAME --keys'"));
   }
-  const uint32_t index = partition.value_or(PartitionOfHash(KeyHash(key), count));
+  const uint32_t index = partition.value_or(PartitionOfKey(view->policy.partitioner, key, count));
   auto found = LookUp(parts, options, view->name, index, view->id);
   if (const auto* place = std::get_if<FoundPartition>(&found)) {
     if (auto error = CheckKeyPlace(*place, "partition", key)) return *std::move(error);
@@ -78,7 +86,7 @@ std::variant<FoundPartition, CallError> KeyTopic::PlaceOf(absl::string_view key)
 
 std::variant<std::vector<uint32_t>, CallError> KeyTopic::PartitionsOf(
     const KeyFilter& filter) const {
-  if (filter.exact) {
+  if (filter.exact || (!partition.has_value() && IsInOnePartition(view->policy, filter.text))) {
     const auto found = PlaceOf(filter.text);
     if (const auto* error = std::get_if<CallError>(&found)) return *error;
     return std::vector<uint32_t>{std::get<FoundPartition>(found).id.index};
@@ -97,12 +105,11 @@ void FindKeyTopic(ClientParts& parts, const CallOptions& options, const AskedTop
                   std::function<void(const KeyTopic&)> found,
                   std::function<void(const CallError&)> failed) {
   if (asked.name.empty()) return failed(InvalidField("topic", "is required"));
-  const auto check = [&parts, asked, deadline = options.deadline, found = std::move(found),
+  const auto check = [&parts, asked, found = std::move(found),
                       failed = std::move(failed)](const CallOptions& resolved) {
     // Checked first, because `parts` may be destroyed soon after a call was cancelled.
     if (resolved.cancelled()) return failed(RoutedCall::Cancelled());
-    KeyTopic topic{parts, resolved, parts.catalog.FindTopic(asked.name), asked.partition};
-    topic.options.deadline = deadline;
+    const KeyTopic topic{parts, resolved, parts.catalog.FindTopic(asked.name), asked.partition};
     const std::optional<CallError> error = CheckKeyTopic(topic, asked);
     if (error.has_value()) {
       failed(*error);
@@ -115,11 +122,7 @@ void FindKeyTopic(ClientParts& parts, const CallOptions& options, const AskedTop
   };
   AwaitCatalog(parts, options, known, [&parts, options, asked, check] {
     if (options.cancelled() || !MayBeOutdated(parts, asked)) return check(options);
-    // The wait is short, because topics must stay readable while the metadata log has no leader.
-    CallOptions brief = options;
-    const MonoTime now = parts.clock.Now();
-    brief.deadline = now + (brief.deadline - now) / 4;
-    AwaitCurrentCatalog(parts, brief, check);
+    AwaitCurrentCatalog(parts, options, check, CatalogWait::kBrief);
   });
 }
 

@@ -38,7 +38,7 @@ void Expiry::ListReplicas() {
     swept_.clear();
     for (const auto& topic : parts_.catalog.ListTopics("", SIZE_MAX)) {
       const bool leases_keys = topic->policy.leases_keys;
-      if (!leases_keys && !(topic->policy.hashes_keys && parts_.limits.warm_tables)) continue;
+      if (!leases_keys && !(topic->policy.hashes_keys() && parts_.limits.warm_tables)) continue;
       for (uint32_t index = 0; index < topic->partitions.size(); ++index) {
         if (!HasReplicaHere(parts_, *topic, index)) continue;
         swept_.push_back({topic->id, index});

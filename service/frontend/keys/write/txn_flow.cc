@@ -32,15 +32,25 @@ bool IsRetryable(const grpc::Status& status, const google::rpc::Status& error) {
          !ErrorInfoOf(error).has_value();
 }
 
+// The libraries choose the position by the hash of the whole key. Under the prefix partitioner it
+// may thus be another partition's, and could wrongly prove that the first attempt is not stored.
+OffsetAndEpoch CommittedBefore(const KeyWrite& write, const FoundPartition& partition) {
+  const bool is_foreign =
+      partition.partitioner == KeyPartitioner::kPrefix && !write.txn.request().has_partition();
+  if (is_foreign && !Planted(Plant::kForeignCommittedOffsetCounts)) return {};
+  return write.committed_before;
+}
+
 class TxnFlow final : public RoutedCall {
  public:
   TxnFlow(TxnParts& shared, const CallOptions& options, PartitionId id,
-          std::shared_ptr<const KeyWrite> write)
+          std::shared_ptr<const KeyWrite> write, OffsetAndEpoch committed_before)
       : RoutedCall(shared.tables.parts(), options,
                    {/*may_wait=*/!options.forwarded, /*may_repeat=*/true}),
         shared_(shared),
         id_(id),
-        write_(std::move(write)) {}
+        write_(std::move(write)),
+        committed_before_(committed_before) {}
 
  private:
   const v1::TxnRequest& request() const { return write_->txn.request(); }
@@ -293,7 +303,7 @@ class TxnFlow final : public RoutedCall {
   const std::shared_ptr<const KeyWrite> write_;
   std::optional<StampSlots::Taken> slot_;
   // See shard::AppendCall.
-  OffsetAndEpoch committed_before_ = write_->committed_before;
+  OffsetAndEpoch committed_before_;
   // A stamped attempt of this node has an unknown outcome.
   bool has_unknown_ = false;
   // StampSlots has freed the write for its next attempt.
@@ -327,7 +337,9 @@ void StartTxn(TxnParts& shared, const CallOptions& options, KeyWrite write) {
     if (const auto* error = std::get_if<CallError>(&found)) return refuse(*error);
     const auto& partition = std::get<FoundPartition>(found);
     if (const auto error = kept->txn.Check(partition)) return refuse(*error);
-    std::make_shared<TxnFlow>(shared, topic.options, partition.id, kept)->Start();
+    std::make_shared<TxnFlow>(shared, topic.options, partition.id, kept,
+                              CommittedBefore(*kept, partition))
+        ->Start();
   };
   FindKeyTopic(parts, options, TopicAskedBy(kept->txn.request()), start, refuse);
 }

@@ -105,11 +105,12 @@ void KeyCluster::RunUntil(const std::function<bool()>& holds) {
 }
 
 PartitionId KeyCluster::Create(const std::string& topic, bool leases, uint32_t replicas,
-                               const std::map<std::string, std::string>& settings) {
+                               const std::map<std::string, std::string>& settings,
+                               uint32_t partitions) {
   if (replicas == 0) replicas = static_cast<uint32_t>(std::min(nodes_, 3));
-  controller::TopicCreation creation{topic, 1, replicas};
-  creation.config = {{"cleanup.policy", "compact"}, {"key.partitioner", "murmur2"}};
-  creation.config.insert(settings.begin(), settings.end());
+  controller::TopicCreation creation{topic, partitions, replicas};
+  creation.config = settings;
+  creation.config.insert({{"cleanup.policy", "compact"}, {"key.partitioner", "murmur2"}});
   if (leases) creation.config["key.leases"] = "true";
   PartitionId first;
   node(LeaderOf(kMetadataPartition))

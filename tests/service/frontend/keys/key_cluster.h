@@ -66,7 +66,8 @@ class KeyCluster {
 
   // Returns the first partition. Without a number of replicas, up to three nodes get one.
   PartitionId Create(const std::string& topic, bool leases = false, uint32_t replicas = 0,
-                     const std::map<std::string, std::string>& settings = {});
+                     const std::map<std::string, std::string>& settings = {},
+                     uint32_t partitions = 1);
   int LeaderOf(PartitionId partition);
   // A node that does not lead the partition.
   int Beside(PartitionId partition, bool with_replica = true);

@@ -137,7 +137,8 @@ class KeyThreadsTest : public testing::Test, private shard::ShardDirectory, priv
   KeyThreadsTest() {
     CleanupPolicy policy;
     policy.kind = CleanupPolicy::Kind::kCompact;
-    policy.hashes_keys = policy.leases_keys = true;
+    policy.partitioner = KeyPartitioner::kMurmur2;
+    policy.leases_keys = true;
     catalog_.Add(2, "live", 2, {1}, policy);
     catalog_.format_level = 5;
     parts_.limits.lease_ttl_min = parts_.limits.lease_grace_max = milliseconds(1);

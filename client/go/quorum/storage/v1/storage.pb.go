@@ -2372,16 +2372,20 @@ type TopicSettings struct {
 	CompactionLagMs *int64 `protobuf:"varint,5,opt,name=compaction_lag_ms,json=compactionLagMs,proto3,oneof" json:"compaction_lag_ms,omitempty"`
 	// Absent while all its settings have their defaults, as always below format level 2.
 	Lead *TopicSettings_Lead `protobuf:"bytes,6,opt,name=lead,proto3" json:"lead,omitempty"`
-	// `key.partitioner=murmur2`. Needs format level 5 and POLICY_COMPACT.
+	// `key.partitioner` is `murmur2` or `prefix`. Needs format level 5 and POLICY_COMPACT.
 	HashesKeys bool `protobuf:"varint,7,opt,name=hashes_keys,json=hashesKeys,proto3" json:"hashes_keys,omitempty"`
 	// `key.leases=true`. Needs `hashes_keys`.
 	LeasesKeys bool `protobuf:"varint,8,opt,name=leases_keys,json=leasesKeys,proto3" json:"leases_keys,omitempty"`
 	// `history.ms`, at most 100 years. Needs format level 6 and POLICY_COMPACT.
 	HistoryMs int64 `protobuf:"varint,9,opt,name=history_ms,json=historyMs,proto3" json:"history_ms,omitempty"`
 	// `history.bytes`, with the same needs. Absent means 32 MiB.
-	HistoryBytes  *uint64 `protobuf:"varint,10,opt,name=history_bytes,json=historyBytes,proto3,oneof" json:"history_bytes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	HistoryBytes *uint64 `protobuf:"varint,10,opt,name=history_bytes,json=historyBytes,proto3,oneof" json:"history_bytes,omitempty"`
+	// `key.partitioner=prefix`. Needs `hashes_keys` and format level 7.
+	HashesFirstComponent bool `protobuf:"varint,11,opt,name=hashes_first_component,json=hashesFirstComponent,proto3" json:"hashes_first_component,omitempty"`
+	// `deletion.protection=true`. Needs format level 7.
+	DeletionProtection bool `protobuf:"varint,12,opt,name=deletion_protection,json=deletionProtection,proto3" json:"deletion_protection,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *TopicSettings) Reset() {
@@ -2482,6 +2486,20 @@ func (x *TopicSettings) GetHistoryBytes() uint64 {
 		return *x.HistoryBytes
 	}
 	return 0
+}
+
+func (x *TopicSettings) GetHashesFirstComponent() bool {
+	if x != nil {
+		return x.HashesFirstComponent
+	}
+	return false
+}
+
+func (x *TopicSettings) GetDeletionProtection() bool {
+	if x != nil {
+		return x.DeletionProtection
+	}
+	return false
 }
 
 // A partition that exists. This record names the replicas that the partition should have. The
@@ -3511,7 +3529,7 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\bsettings\x18\x05 \x01(\v2 .quorum.storage.v1.TopicSettingsR\bsettings\x12/\n" +
 	"\x11replaces_topic_id\x18\x06 \x01(\x04H\x00R\x0freplacesTopicId\x88\x01\x01\x12#\n" +
 	"\rbackup_digest\x18\a \x01(\fR\fbackupDigestB\x14\n" +
-	"\x12_replaces_topic_id\"\xcb\x05\n" +
+	"\x12_replaces_topic_id\"\xb2\x06\n" +
 	"\rTopicSettings\x12?\n" +
 	"\x06policy\x18\x01 \x01(\x0e2'.quorum.storage.v1.TopicSettings.PolicyR\x06policy\x12&\n" +
 	"\fretention_ms\x18\x02 \x01(\x03H\x00R\vretentionMs\x88\x01\x01\x12,\n" +
@@ -3526,7 +3544,9 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\n" +
 	"history_ms\x18\t \x01(\x03R\thistoryMs\x12(\n" +
 	"\rhistory_bytes\x18\n" +
-	" \x01(\x04H\x03R\fhistoryBytes\x88\x01\x01\x1a\\\n" +
+	" \x01(\x04H\x03R\fhistoryBytes\x88\x01\x01\x124\n" +
+	"\x16hashes_first_component\x18\v \x01(\bR\x14hashesFirstComponent\x12/\n" +
+	"\x13deletion_protection\x18\f \x01(\bR\x12deletionProtection\x1a\\\n" +
 	"\x04Lead\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x01 \x01(\rR\ttimeoutMs\x12\x19\n" +
