@@ -11,7 +11,8 @@ public interface BatchHandler {
    * partition has a thread of its own, which the library never interrupts.
    *
    * @throws Exception to get the records again after a pause of 0.1 s to 10 s. The batches then
-   *     start at one record and double, so a bad record ends up failing alone.
+   *     start at one record and double, so a bad record ends up failing alone. A stored batch
+   *     resets the pause.
    */
   void handle(Batch batch) throws Exception;
 }

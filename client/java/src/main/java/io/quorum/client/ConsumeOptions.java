@@ -75,8 +75,11 @@ public final class ConsumeOptions {
 
     /**
      * Limits the records of a batch. The default is 1,000. A batch also ends at about 1 MiB, and
-     * never waits for more records. A rebalance waits one {@code lead.timeout.ms} of the group for
-     * a handler, so choose batches that end in that time.
+     * never waits for more records. Batches begin with one record, and double while they take
+     * at most a third of the group's {@code lead.timeout.ms}. A slower batch halves the next.
+     *
+     * <p>Each partition reads up to 3 MiB ahead, and all partitions of a member about 32 MiB. Each
+     * may exceed its share by one message of about 1 MiB.
      */
     public Builder batchRecords(int records) {
       batchRecords = (int) Checks.atLeast("batchRecords", records, 1);
@@ -98,8 +101,9 @@ public final class ConsumeOptions {
     }
 
     /**
-     * Ends the member once its partitions have reached the ends that they had at its start. Every
-     * failure of a partition then ends it too, and {@link Member#await()} throws that failure.
+     * Ends the member once its partitions have reached the ends that they had at its start. A
+     * partition that fails is not retried, and counts as finished. {@link Member#await()} then
+     * throws the first failure.
      */
     public Builder untilEnd(boolean untilEnd) {
       this.untilEnd = untilEnd;

@@ -12,8 +12,9 @@ public interface Member extends AutoCloseable {
   void await() throws InterruptedException;
 
   /**
-   * Hands each shard over once its successor has loaded it, for at most the client's timeout. Then
-   * waits until all functions have returned, for at most {@code lead.timeout.ms}, because a
+   * Hands each shard over once its successor has loaded it. The client's timeout limits that. It
+   * counts from the return of the last function, or else from one {@code lead.timeout.ms} after the
+   * call. Then waits for functions that still run, for at most {@code lead.timeout.ms}, because a
    * shutdown hook must return. A shard's own function may call this, and does not wait. An
    * interrupt ends all shards at once.
    */

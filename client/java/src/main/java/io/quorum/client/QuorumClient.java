@@ -131,7 +131,11 @@ public interface QuorumClient extends AutoCloseable {
    * <p>The client needs the role {@code read} on the topic, and {@code fence} and {@code read} on
    * the group.
    *
-   * @param topic the input, whose policy is neither {@code compact} nor {@code snapshot}
+   * <p>On a compacted input, the handler gets each change, and a deletion has no value. A partition
+   * without a position starts behind the snapshot. A position that compaction overtakes is gone.
+   *
+   * @param topic the input, whose policy is not {@code snapshot}. With {@code compact}, it needs a
+   *     {@code history.ms} above 0.
    * @param group the topic of the positions. It needs {@code cleanup.policy=compact}, no {@code
    *     key.partitioner}, and at least as many partitions as the input.
    * @throws RefusedException if a topic is missing or does not fit

@@ -22,21 +22,23 @@ class ConsumeAfterRestoreTest {
   @Test
   void lossIsReportedWithRestoredEnd() throws Exception {
     var lost = ScriptedNode.status("RECORDS_LOST", Map.of("restored_end", "1"));
-    String message = failureAfter(read -> read.onError(StatusProto.toStatusException(lost)));
+    String message = failureAfter(read -> read.onError(StatusProto.toStatusException(lost)), false);
     String advice =
         "; to continue at the restored end, run: quorumctl put group:0 t"
-            + " '{\"topicId\":\"7\",\"offset\":\"1\"}'";
+            + " '{\"topicId\":\"7\",\"offset\":\"1\"}' --if-value='" + STORED + "'";
     assertTrue(message.contains("is gone: RECORDS_LOST: ") && message.endsWith(advice), message);
   }
 
   @Test
   void positionWithoutLossIsAboveEnd() throws Exception {
     String message =
-        failureAfter(read -> ScriptedNode.reply(read, ReadResponse.getDefaultInstance()));
-    assertTrue(message.matches(".*above the end.*quorumctl delete group:0 t"), message);
+        failureAfter(read -> ScriptedNode.reply(read, ReadResponse.getDefaultInstance()), true);
+    String advice =
+        "repeats every record, run: quorumctl put group:0 t '{\"topicId\":\"7\",\"offset\":\"0\"}'";
+    assertTrue(message.contains("above the end") && message.contains(advice), message);
   }
 
-  private static String failureAfter(Consumer<StreamObserver<ReadResponse>> answer)
+  private static String failureAfter(Consumer<StreamObserver<ReadResponse>> answer, boolean asksForStart)
       throws Exception {
     var errors = new LinkedBlockingQueue<ShardFailedException>();
     var options = ConsumeOptions.builder().onError(errors::add).build();
@@ -63,6 +65,12 @@ class ConsumeAfterRestoreTest {
           new Position(asked.getOffset(), asked.getLastEpoch(), asked.getTopicId()));
       assertTrue(asked.getRestoredOffsets());
       answer.accept(read.answers());
+      if (asksForStart) {
+        var input = node.tails.take();
+        assertTrue(input.request().getAdd(0).getTail().getEarliest());
+        entry.setId(input.request().getAdd(0).getId());
+        input.answers().onNext(message.build());
+      }
       String text = errors.take().toString();
       assertFalse(node.hasBatch());
       return text;

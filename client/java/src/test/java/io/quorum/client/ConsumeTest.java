@@ -20,6 +20,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
@@ -133,9 +135,7 @@ class ConsumeTest extends DevNodeFixture {
         assertTrue(log.take().endsWith(requireNonNull(error.getMessage())));
       } while (error.toString().contains("on offsets"));
       assertEquals(List.of(0, 1, 2, 3), List.copyOf(handled));
-      String[] words = error.toString().split("quorumctl put ", 2)[1].split(" ", -1);
-      assertEquals(List.of(group() + ":0", topic), List.of(words[0], words[1]));
-      client.producer(group()).put(topic, words[2].replace("'", ""));
+      follow(error, "to skip the record");
       for (int number : List.of(0, 1, 2, 3, 5, 6, 7)) {
         assertEquals(number, handled.take());
       }
@@ -192,9 +192,10 @@ class ConsumeTest extends DevNodeFixture {
       var failed = assertThrows(ShardFailedException.class, () -> readToEnd(Start.earliest()));
       assertTrue(failed.toString().contains(pair.getValue()), failed.toString());
       assertEquals(pair.getKey(), client.get(group(), topic).value().orElseThrow().toStringUtf8());
+      boolean expired = pair.getValue().contains("deleted");
+      follow(failed, expired ? "to continue at the first retained record" : "repeats every record");
+      assertEquals(List.of(4), readToEnd(Start.latest()));
     }
-    client.producer(group()).delete(topic);
-    assertEquals(List.of(4), readToEnd(Start.earliest()));
   }
 
   @Test
@@ -225,10 +226,119 @@ class ConsumeTest extends DevNodeFixture {
     assertRefused(topic, topic + "plain", "needs cleanup.policy=compact");
     assertRefused(topic, topic + "small", "--partitions=2");
     assertRefused(topic, topic + "hashed", "key.partitioner");
-    assertRefused(topic + "small", topic + "hashed", "no sequence of events");
+    assertRefused(topic + "small", topic + "hashed", "alter " + topic + "small --config=history.ms=");
     assertThrows(IllegalArgumentException.class, () -> ConsumeOptions.builder().batchRecords(0));
     assertThrows(
         IllegalArgumentException.class, () -> ConsumeOptions.builder().start(Start.from(5)));
+  }
+
+  @Test
+  void storedBatchResetsPause() throws Exception {
+    create(1, 1);
+    append(0, 0, 4, 0);
+    var calls = new AtomicInteger();
+    BatchHandler handler =
+        batch -> {
+          if (calls.incrementAndGet() % 2 == 0) {
+            throw new IOException("flaky");
+          }
+        };
+    var options = ConsumeOptions.builder().batchRecords(1).build();
+    try (var log = new CapturedLog("flaky");
+        var member = client.consume(topic, group(), options, handler)) {
+      for (int i = 0; i < 3; i++) {
+        String line = log.take();
+        assertTrue(line.contains(" in 100 ms: "), line);
+      }
+    }
+  }
+
+  @Test
+  void failedPartitionLetsOthersReachTheirEnds() throws Exception {
+    create(2, 2);
+    append(0, 0, 1, 0);
+    append(1, 0, 50, 0);
+    var seen = new CopyOnWriteArrayList<Integer>();
+    var options = ConsumeOptions.builder().untilEnd(true).batchRecords(1).build();
+    BatchHandler handler =
+        batch -> {
+          if (batch.partition() == 0) {
+            throw new IOException("poison");
+          }
+          seen.addAll(numbers(batch));
+        };
+    Member member = client.consume(topic, group(), options, handler);
+    assertEquals(0, assertThrows(ShardFailedException.class, member::await).partition());
+    assertEquals(IntStream.range(0, 50).boxed().toList(), seen);
+  }
+
+  @Test
+  void closeOutlastsTimeoutOfClientForRunningBatch() throws Exception {
+    create(1, 1);
+    append(0, 0, 1, 0);
+    var running = new CountDownLatch(1);
+    var lost = new CompletableFuture<Boolean>();
+    BatchHandler handler =
+        batch -> {
+          running.countDown();
+          lost.complete(batch.awaitLoss(Duration.ofMillis(300)));
+        };
+    try (var hasty = QuorumClient.builder(address).timeout(WAIT).connect()) {
+      Member member = hasty.consume(topic, group(), handler);
+      running.await();
+      // A short timeout from the start would fail the first calls on a busy machine.
+      var timeout = hasty.getClass().getDeclaredField("timeoutMs");
+      timeout.setAccessible(true);
+      timeout.setLong(hasty, 1);
+      member.close();
+    }
+    assertFalse(lost.get());
+    assertEquals(List.of(), readToEnd(Start.earliest()));
+  }
+
+  @Test
+  void failureDuringCloseSuggestsNoSkip() throws Exception {
+    create(1, 1);
+    append(0, 0, 1, 0);
+    var member = new CompletableFuture<Member>();
+    BatchHandler handler =
+        batch -> {
+          member.get().close();
+          // The answer to any call comes after the loop has begun to close the member.
+          var unused = client.owners(group(), topic);
+          throw new IOException("the pool is closed");
+        };
+    member.complete(client.consume(topic, group(), untilEnd(Start.earliest()), handler));
+    String message = assertThrows(ShardFailedException.class, member.get()::await).toString();
+    assertTrue(message.endsWith("the pool is closed"), message);
+  }
+
+  @Test
+  void groupGetsEachChangeOfKeysWithHistory() throws Exception {
+    client.createTopic(topic, 1, Map.of("cleanup.policy", "compact", "history.ms", "86400000"));
+    create(1, 1);
+    KV kv = client.kv(topic);
+    kv.put("1", "a");
+    kv.put("1", "b");
+    kv.delete("1");
+    var values = new CopyOnWriteArrayList<String>();
+    BatchHandler handler =
+        batch ->
+            batch.entries().stream()
+                .map(TailEvent.Entry::value)
+                .forEach(value -> values.add(value == null ? "-" : value.toStringUtf8()));
+    client.consume(topic, group(), untilEnd(Start.earliest()), handler).await();
+    assertEquals(List.of("a", "b", "-"), values);
+  }
+
+  /** Does what the suggested command would do. java_client_test.py runs such commands in bash. */
+  private void follow(ShardFailedException error, String purpose) {
+    String command = ", run: quorumctl put %s:0 %s '(.*)' --if-value='(.*)'$";
+    var advice =
+        Pattern.compile(purpose + command.formatted(group(), topic)).matcher(error.toString());
+    assertTrue(advice.find(), error.toString());
+    var condition = WriteOptions.builder().ifValue(advice.group(2)).build();
+    client.kv(group()).put(topic, advice.group(1), condition);
   }
 
   private void assertRefused(String input, String group, String text) {

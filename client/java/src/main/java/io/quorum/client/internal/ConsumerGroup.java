@@ -9,8 +9,8 @@ import io.quorum.v1.TopicDescription;
  * Users' threads call this class.
  */
 record ConsumerGroup(ClientCore client, String input, String name) {
-  /** The input's partition count, and whether the group's members always have standbys. */
-  record Shape(int partitions, boolean keepsStandbys) {}
+  /** The input's partition count and policy, and whether the members always have standbys. */
+  record Shape(int partitions, boolean compacted, boolean keepsStandbys) {}
 
   /** Throws INVALID_REQUEST if the topics do not fit. */
   Shape check() {
@@ -19,11 +19,15 @@ record ConsumerGroup(ClientCore client, String input, String name) {
     }
     TopicDescription topic = describe(input);
     String policy = policyOf(topic);
-    if (policy.equals("compact") || policy.equals("snapshot")) {
+    if (policy.equals("snapshot")) {
       throw unfit(
-          ("the input has cleanup.policy=%s, and a snapshot is no sequence of events; use a watch,"
-                  + " a table or a tail")
-              .formatted(policy));
+          "the input has cleanup.policy=snapshot, and a snapshot is no sequence of events; use a"
+              + " tail");
+    } else if (policy.equals("compact") && topic.getConfigOrDefault("history.ms", "0").equals("0")) {
+      throw unfit(
+          "the input has cleanup.policy=compact without history.ms, and a snapshot is no sequence"
+              + " of events; to keep the changes of a day, run: "
+              + Advice.topicCommand("alter", input, "--config=history.ms=1d"));
     }
     TopicDescription group = describeGroup(topic);
     if (!policyOf(group).equals("compact")) {
@@ -33,17 +37,18 @@ record ConsumerGroup(ClientCore client, String input, String name) {
           "the group's topic has key.partitioner, but each partition must hold the input's name as"
               + " a key; name another group");
     } else if (group.getPartitionCount() < topic.getPartitionCount()) {
+      String options = "--partitions=" + topic.getPartitionCount() + " --force";
       throw unfit(
-          ("the group has %d partitions, and the input %d; to grow the group, run: quorumctl topic"
-                  + " alter %s --partitions=%d --force")
+          "the group has %d partitions, and the input %d; to grow the group, run: %s"
               .formatted(
                   group.getPartitionCount(),
                   topic.getPartitionCount(),
-                  name,
-                  topic.getPartitionCount()));
+                  Advice.topicCommand("alter", name, options)));
     }
     return new Shape(
-        topic.getPartitionCount(), group.getConfigOrDefault("lead.standbys", "0").equals("1"));
+        topic.getPartitionCount(),
+        policy.equals("compact"),
+        group.getConfigOrDefault("lead.standbys", "0").equals("1"));
   }
 
   private TopicDescription describeGroup(TopicDescription topic) {
@@ -53,10 +58,13 @@ record ConsumerGroup(ClientCore client, String input, String name) {
       if (!e.reason().equals("UNKNOWN_TOPIC_OR_PARTITION")) {
         throw e;
       }
+      String options =
+          "--partitions="
+              + topic.getPartitionCount()
+              + " --config=cleanup.policy=compact --config=segment.bytes=1MiB";
       String text =
-          ("the group's topic does not exist; to create it, run: quorumctl topic create %s"
-                  + " --partitions=%d --config=cleanup.policy=compact --config=segment.bytes=1MiB")
-              .formatted(name, topic.getPartitionCount());
+          "the group's topic does not exist; to create it, run: "
+              + Advice.topicCommand("create", name, options);
       throw new RefusedException(explain(text), e.code(), e.reason(), e.metadata());
     }
   }

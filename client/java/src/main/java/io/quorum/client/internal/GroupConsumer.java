@@ -2,9 +2,7 @@ package io.quorum.client.internal;
 
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
-import com.google.protobuf.ByteString;
 import io.grpc.Status;
-import io.quorum.client.Batch;
 import io.quorum.client.BatchHandler;
 import io.quorum.client.ConsumeOptions;
 import io.quorum.client.LeadOptions;
@@ -15,65 +13,34 @@ import io.quorum.client.QuorumException;
 import io.quorum.client.Shard;
 import io.quorum.client.ShardFailedException;
 import io.quorum.client.Start;
-import io.quorum.client.TailEvent;
 import io.quorum.client.Token;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
-import org.jspecify.annotations.Nullable;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * One call of {@code consume}: a member of Lead on the group's topic, whose shards hand the input's
- * records to the handler, and store their positions. Failover, fencing and the pause after a
+ * One call of {@code consume}: a member of Lead on the group's topic, whose shards each run a {@link
+ * PartitionConsumer}. Failover, fencing and the pause after a
  * failure are those of {@link GroupMember}. No method runs on the loop.
  */
 final class GroupConsumer {
   private static final long CHECK_INTERVAL_MS = 3000;
   private static final long END_CHECK_INTERVAL_MS = 500;
-  private static final Duration PAUSE = Duration.ofMillis(100);
-  // No other partition could do better after one of these. A replaced input only makes each
-  // position invalid, until an operator carries it over.
-  private static final Set<String> FAILURES_OF_TOPIC =
-      Set.of(
-          "ACCESS_DENIED",
-          "INCONSISTENT_CLUSTER_ID",
-          "UNAUTHENTICATED",
-          "UNKNOWN_TOPIC_OR_PARTITION");
-  private static final Set<String> GONE =
-      Set.of("OFFSET_OUT_OF_RANGE", "RECORDS_LOST", "TOPIC_REPLACED");
-
-  private record Records(OwnedShard shard, List<TailEvent.Entry> entries) implements Batch {
-    @Override
-    public int partition() {
-      return shard.partition();
-    }
-
-    @Override
-    public Token token() {
-      return shard.token();
-    }
-
-    @Override
-    public boolean held() {
-      return shard.acceptsAppends();
-    }
-
-    @Override
-    public boolean awaitLoss(Duration timeout) throws InterruptedException {
-      return shard.awaitLoss(timeout);
-    }
-  }
+  private static final Duration GROWTH_PAUSE = Duration.ofSeconds(1);
+  // The codes with which the ends are unknown because of one partition, such as a leaderless one.
+  private static final Set<Status.Code> UNANSWERED =
+      Set.of(Status.Code.UNAVAILABLE, Status.Code.DEADLINE_EXCEEDED);
 
   private final ClientCore client;
   private final ConsumerGroup group;
   private final ConsumeOptions options;
   private final BatchHandler handler;
-  private final TailMultiplexer multiplexer;
+  private final InputFeed.Shared feeds;
   private final GroupMember member;
   private final int partitionsAtStart;
   // Only with untilEnd: the end of each partition, and the grants that have reached theirs.
@@ -81,6 +48,7 @@ final class GroupConsumer {
   private final Map<Integer, Token> finished = new ConcurrentHashMap<>();
   private final Semaphore news = new Semaphore(0);
   private volatile int partitions;
+  private volatile boolean compacted;
   // Only the supervisor uses this.
   private boolean lastCheckFailed;
 
@@ -90,10 +58,12 @@ final class GroupConsumer {
     this.options = options;
     this.handler = handler;
     client = group.client();
-    partitionsAtStart = group.check().partitions();
+    ConsumerGroup.Shape shape = group.check();
+    compacted = shape.compacted();
+    partitionsAtStart = shape.partitions();
     partitions = partitionsAtStart;
     ends = options.untilEnd() ? readEnds() : List.of();
-    multiplexer = new TailMultiplexer(client.cluster, true);
+    feeds = new InputFeed.Shared(client, new TailMultiplexer(client.cluster, true), new AtomicInteger());
     // Under one name, two inputs would split the group's partitions, and miss half of their own.
     var lead =
         LeadOptions.builder()
@@ -111,9 +81,17 @@ final class GroupConsumer {
     return member;
   }
 
+  /** Returns no ends if a partition does not answer. Each grant then asks for its own. */
   private List<Position> readEnds() {
     var call = Requests.ends(client.cluster, group.input(), List.of());
-    return Requests.endsIn(call.await(client.timeoutMs));
+    try {
+      return Requests.endsIn(call.await(Math.min(client.timeoutMs, Retry.ATTEMPT_MS)));
+    } catch (QuorumException e) {
+      if (!UNANSWERED.contains(e.code())) {
+        throw e;
+      }
+      return List.of();
+    }
   }
 
   /** Notices an input that has grown, and with untilEnd the end. */
@@ -139,13 +117,14 @@ final class GroupConsumer {
     try {
       ConsumerGroup.Shape shape = group.check();
       partitions = Math.max(partitions, shape.partitions());
+      compacted = shape.compacted();
       lastCheckFailed = false;
       if (options.untilEnd() && isAtEnd(client.owners(group.name(), group.input()), shape)) {
         client.loop.execute(member::leave);
       }
     } catch (QuorumException e) {
       boolean lasting =
-          e.reason().equals("INVALID_REQUEST") || FAILURES_OF_TOPIC.contains(e.reason());
+          e.reason().equals("INVALID_REQUEST") || PartitionConsumer.FAILURES_OF_TOPIC.contains(e.reason());
       // One look is not enough, because its node may lag.
       if (lasting && lastCheckFailed) {
         client.loop.execute(() -> member.fail(e));
@@ -175,158 +154,47 @@ final class GroupConsumer {
   private void run(Shard granted) throws InterruptedException, PartitionFailure {
     var shard = (OwnedShard) granted;
     int partition = shard.partition();
-    if (options.untilEnd() && partition >= ends.size()) {
+    if (options.untilEnd() && partition >= partitionsAtStart) {
       finish(shard);
       return;
     }
     while (partition >= partitions) {
-      if (shard.awaitEnd(PAUSE.multipliedBy(10))) {
+      if (shard.awaitEnd(GROWTH_PAUSE)) {
         return;
       }
     }
-    Start start = startOf(shard);
-    long stopAt = options.untilEnd() ? ends.get(partition).offset() : Long.MAX_VALUE;
-    var place = new TopicPartition(group.input(), partition);
-    var feed = new InputFeed(client.cluster, multiplexer, place, stopAt);
-    client.loop.execute(
-        () -> {
-          feed.open(start);
-          shard.whenEnded(feed::close);
-        });
+    // All records of a partition that came later are newer than the call.
+    boolean added = partition >= partitionsAtStart;
+    Start start = added && options.start() == Start.latest() ? Start.earliest() : options.start();
+    var context = new PartitionConsumer.Context(group, options, handler, member, feeds, compacted);
+    var consumer = new PartitionConsumer(context, shard);
+    if (!options.untilEnd()) {
+      var unused = consumer.run(start, InputFeed.NO_END);
+      return;
+    }
     try {
-      boolean storedAll = drain(feed, shard);
-      Failure failure = feed.failure();
-      if (failure != null) {
-        onInputFailed(partition, feed.taken(), failure);
-      } else if (storedAll && feed.isAtEnd() && !shard.ended()) {
+      long end = partition < ends.size() ? ends.get(partition).offset() : InputFeed.PRESENT_END;
+      if (consumer.run(start, end)) {
         finish(shard);
       }
-    } finally {
-      client.loop.execute(feed::close);
+    } catch (PartitionFailure e) {
+      finishAfter(e.failed, shard);
+    } catch (QuorumException e) {
+      if (!shard.held()) {
+        throw e;
+      }
+      finishAfter(new ShardFailedException(group.name(), partition, e), shard);
     }
+  }
+
+  /** Keeps the failed partition, so that the others reach their ends. */
+  private void finishAfter(ShardFailedException failure, Shard shard) {
+    client.loop.execute(() -> member.failLater(failure));
+    finish(shard);
   }
 
   private void finish(Shard shard) {
     finished.put(shard.partition(), shard.token());
     news.release();
-  }
-
-  private Start startOf(Shard shard) throws PartitionFailure {
-    Optional<ByteString> value = shard.table().get(group.input());
-    if (value.isEmpty()) {
-      // All records of a partition that came later are newer than the call.
-      boolean added = shard.partition() >= partitionsAtStart;
-      return added && options.start() == Start.latest() ? Start.earliest() : options.start();
-    }
-    try {
-      return Start.from(StoredPosition.parse(value.get()));
-    } catch (IllegalArgumentException e) {
-      var failure = Failure.local(Status.Code.FAILED_PRECONDITION, "", "" + e.getMessage());
-      throw unusable(shard.partition(), "the stored value is no position", failure, null);
-    }
-  }
-
-  /** Returns whether it has stored the position of each step that it took. */
-  private boolean drain(InputFeed feed, OwnedShard shard)
-      throws InterruptedException, PartitionFailure {
-    // Retries thus advance to a bad record, and then fail on it alone.
-    int limit = 1;
-    for (var step = feed.take(limit); step != null; step = feed.take(limit)) {
-      if (!awaitLease(shard)) {
-        return false;
-      }
-      if (!step.entries().isEmpty()) {
-        if (!handle(shard, step)) {
-          return false;
-        }
-        limit = (int) Math.min(2L * limit, options.batchRecords());
-      }
-      store(shard, step.end());
-    }
-    return true;
-  }
-
-  /** Returns false if the shard has ended. A renewal may be just about to arrive. */
-  private static boolean awaitLease(Shard shard) throws InterruptedException {
-    while (!shard.held()) {
-      if (shard.awaitEnd(PAUSE)) {
-        return false;
-      }
-    }
-    return true;
-  }
-
-  /** Returns false if the handler has given up after a loss, which is no failure. */
-  private boolean handle(OwnedShard shard, InputFeed.Step step) throws PartitionFailure {
-    try {
-      handler.handle(new Records(shard, step.entries()));
-      return true;
-    } catch (Throwable thrown) {
-      if (!shard.acceptsAppends()) {
-        return false;
-      }
-      throw failed(shard.partition(), describe(shard.partition(), step, thrown), thrown);
-    } finally {
-      // With the flag set, no position could be stored.
-      var unused = Thread.interrupted();
-    }
-  }
-
-  private String describe(int partition, InputFeed.Step step, Throwable thrown) {
-    long first = step.entries().get(0).offset();
-    if (step.entries().size() > 1) {
-      return "the handler failed on offsets %d to %d: %s"
-          .formatted(first, step.end().offset() - 1, thrown);
-    }
-    String skip =
-        "quorumctl put %s:%d %s '%s'"
-            .formatted(group.name(), partition, group.input(), StoredPosition.format(step.end()));
-    return "the handler failed on offset %d: %s; to skip the record, run: %s"
-        .formatted(first, thrown, skip);
-  }
-
-  private void store(Shard shard, Position position) {
-    try {
-      var unused = shard.put(group.input(), StoredPosition.format(position));
-    } catch (QuorumException e) {
-      if (FAILURES_OF_TOPIC.contains(e.reason())) {
-        client.loop.execute(() -> member.fail(e));
-      }
-      throw e;
-    }
-  }
-
-  private void onInputFailed(int partition, @Nullable Position stored, Failure failure)
-      throws PartitionFailure {
-    QuorumException error = failure.toRefusal();
-    if (FAILURES_OF_TOPIC.contains(failure.reason())
-        || failure.code() == Status.Code.UNIMPLEMENTED) {
-      client.loop.execute(() -> member.fail(error));
-    } else if (GONE.contains(failure.reason())) {
-      String position = stored == null ? "" : " " + StoredPosition.format(stored);
-      String verdict = "the position" + position + " is gone: " + failure.reason();
-      throw unusable(partition, verdict, failure, stored);
-    } else {
-      throw failed(partition, failure.message(), error);
-    }
-  }
-
-  private PartitionFailure unusable(
-      int partition, String verdict, Failure failure, @Nullable Position stored) {
-    String key = "%s:%d %s".formatted(group.name(), partition, group.input());
-    String advice = "to start again as a new group would, run: quorumctl delete " + key;
-    String end = failure.metadata().getOrDefault("restored_end", "");
-    if (stored != null && end.matches("[0-9]{1,18}")) {
-      String value = StoredPosition.format(new Position(Long.parseLong(end), 0, stored.topicId()));
-      advice = "to continue at the restored end, run: quorumctl put %s '%s'".formatted(key, value);
-    }
-    String text = "%s: %s; %s".formatted(verdict, failure.message(), advice);
-    return failed(partition, text, failure.toRefusal());
-  }
-
-  private PartitionFailure failed(int partition, String problem, Throwable cause) {
-    String text =
-        "consume %s:%d in group %s: %s".formatted(group.input(), partition, group.name(), problem);
-    return new PartitionFailure(new ShardFailedException(text, cause, partition));
   }
 }

@@ -1,6 +1,5 @@
 package io.quorum.client.internal;
 
-import io.grpc.Status;
 import io.quorum.client.LeadOptions;
 import io.quorum.client.Member;
 import io.quorum.client.QuorumException;
@@ -10,7 +9,6 @@ import io.quorum.v1.Holding;
 import io.quorum.v1.LeadRequest;
 import io.quorum.v1.LeadResponse;
 import java.lang.System.Logger.Level;
-import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -33,16 +31,6 @@ import org.jspecify.annotations.Nullable;
  * last function has returned, so that no successor starts earlier.
  */
 final class GroupMember implements Member, Resource, LeadSession.Listener, OwnedShard.Listener {
-  // A table that fails for one of these reasons cannot be read again, and neither can the others.
-  private static final Set<String> FAILURES_OF_TOPIC =
-      Set.of(
-          "ACCESS_DENIED",
-          "INCONSISTENT_CLUSTER_ID",
-          "RESTORING",
-          "TOPIC_REPLACED",
-          "UNAUTHENTICATED",
-          "UNKNOWN_TOPIC_OR_PARTITION");
-
   private final ClientCore client;
   private final EventLoop loop;
   private final String topic;
@@ -51,6 +39,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
   private final LeadRequest.Join identity;
   private final LeadSession session;
   private final MemberTables tables;
+  private final BlockedWatch blocked;
   private final RestartBackoff backoff = new RestartBackoff();
   private final EventLoop.Timer leaseTimer;
   // Limits the first join, then the handover, and then the wait for the functions.
@@ -72,12 +61,14 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
   // With leaveOnHang, the member stays out of the group until these functions have returned.
   private final Set<OwnedShard> hung = new HashSet<>();
   private boolean outside;
-  private boolean leaving;
+  private volatile boolean leaving;
+  private boolean handoverIsTimed;
   private boolean stopped;
   private long topicId;
-  private long groupTimeoutMs;
+  private volatile long groupTimeoutMs;
   private volatile long leaseUntil;
   private volatile @Nullable QuorumException error;
+  private volatile @Nullable QuorumException deferredError;
 
   GroupMember(ClientCore client, String topic, LeadOptions options, ShardFunction function) {
     this.client = client;
@@ -85,20 +76,10 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
     this.options = options;
     loop = client.loop;
     threads = new ShardThreads(loop, topic, options, function);
-    long instance = new SecureRandom().nextLong() | 1;
-    String host = Objects.toString(System.getenv("HOSTNAME"), "java");
-    String unique =
-        "%.60s-%d-%012x".formatted(host, ProcessHandle.current().pid(), instance >>> 16);
-    identity =
-        LeadRequest.Join.newBuilder()
-            .setTopic(topic)
-            .setName(options.group())
-            .setMember(options.member().orElse(unique))
-            .setInstance(instance)
-            .setAddress(options.address())
-            .build();
+    identity = LeadSession.newIdentity(topic, options);
     session = new LeadSession(client.cluster, this);
     tables = new MemberTables(client, topic, session, this::onTableUpdate);
+    blocked = new BlockedWatch(client.cluster, topic, options.group(), session, claims.values());
     leaseTimer = loop.newTimer();
     deadline = loop.newTimer();
     reportTimer = loop.newTimer();
@@ -110,6 +91,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
         () -> {
           if (!stopped) {
             deadline.set(client.timeoutMs, () -> abort(session.timeout()));
+            blocked.start();
             session.start();
           }
         });
@@ -119,7 +101,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
   @Override
   public void await() throws InterruptedException {
     done.await();
-    QuorumException cause = error;
+    QuorumException cause = error != null ? error : deferredError;
     if (cause != null) {
       throw cause;
     }
@@ -148,6 +130,26 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
     return closed.getCount() == 0;
   }
 
+  /** Any thread may ask. */
+  boolean isClosing() {
+    return leaving;
+  }
+
+  /** Any thread may ask. */
+  long groupTimeoutMs() {
+    return groupTimeoutMs;
+  }
+
+  void resetBackoff(int partition) {
+    backoff.reset(partition);
+  }
+
+  /** Lets the member go on. At its end, {@link #await} throws the first of these errors. */
+  void failLater(QuorumException cause) {
+    Log.write(Level.ERROR, "" + cause.getMessage(), cause.getCause());
+    deferredError = Objects.requireNonNullElse(deferredError, cause);
+  }
+
   /** Begins the handover, after which {@link #await} throws the error. */
   void fail(QuorumException cause) {
     if (!stopped && error == null) {
@@ -161,11 +163,19 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
     if (!leaving) {
       leaving = true;
       sendLeave();
-      deadline.set(client.timeoutMs, this::stop);
+      // A function gets the group's timeout, even if that of the client is shorter.
+      deadline.set(running.isEmpty() ? 0 : groupTimeoutMs, this::timeHandover);
       if (!leaseHolds()) {
         onLeaseOver();
       }
       onDisconnected();
+    }
+  }
+
+  private void timeHandover() {
+    if (!handoverIsTimed) {
+      handoverIsTimed = true;
+      deadline.set(client.timeoutMs, this::stop);
     }
   }
 
@@ -188,6 +198,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
     stopped = true;
     firstJoin.fail(Failure.closed("client"));
     leaseTimer.cancel();
+    blocked.stop();
     List.copyOf(claims.values()).forEach(OwnedShard::lose);
     if (running.isEmpty()) {
       disconnect();
@@ -221,6 +232,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
 
   @Override
   public void onMessage(LeadResponse message) {
+    blocked.onCoordinatorMessage();
     if (message.hasJoined()) {
       onJoined(message.getJoined());
     } else if (!stopped) {
@@ -440,6 +452,8 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
     rejoinIfNoneHangs();
     if (stopped) {
       stop();
+    } else if (leaving && running.isEmpty()) {
+      timeHandover();
     }
   }
 
@@ -552,9 +566,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
   }
 
   private void onTableFailed(int partition, Failure failure) {
-    if (FAILURES_OF_TOPIC.contains(failure.reason())
-        || failure.code() == Status.Code.UNIMPLEMENTED
-        || client.cluster.isClosed()) {
+    if (MemberTables.endsAll(failure) || client.cluster.isClosed()) {
       abort(failure);
       return;
     }

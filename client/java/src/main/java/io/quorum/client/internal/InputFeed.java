@@ -12,6 +12,9 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
+import java.util.Map;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -22,7 +25,14 @@ import org.jspecify.annotations.Nullable;
  * all. A full feed leaves the stream instead, and later returns at its cursor.
  */
 final class InputFeed implements TailMultiplexer.Subscriber {
+  static final long NO_END = Long.MAX_VALUE;
+
+  /** Ends the feed at the end that the log has when it opens, or fails it if no leader tells. */
+  static final long PRESENT_END = Long.MAX_VALUE - 1;
+
   private static final long BATCH_BYTES = 1 << 20;
+  // The feeds of a member share this. Each may exceed its share by one message.
+  private static final long MEMBER_BYTES = 32 << 20;
   // The messages that are on their way when a feed leaves are sent again, so it should leave
   // rarely. It returns while it still has a batch, so that the handler need not wait.
   private static final long LEAVE_BYTES = 3 * BATCH_BYTES;
@@ -33,11 +43,15 @@ final class InputFeed implements TailMultiplexer.Subscriber {
   /** The next position to store, and the records that must be handled first, if any. */
   record Step(List<TailEvent.Entry> entries, Position end) {}
 
+  /** The stream and the memory that the feeds of one member share. */
+  record Shared(ClientCore client, TailMultiplexer multiplexer, AtomicInteger feeds) {}
+
   private record Item(TailEvent.Entry entry, long epoch, long bytes) {}
 
   private final Cluster cluster;
-  private final TailMultiplexer multiplexer;
+  private final Shared shared;
   private final TopicPartition place;
+  private final @Nullable LongConsumer onSnapshotSkipped;
 
   private @Nullable UnaryCall<?, ?> lookup;
   private @Nullable Cursor cursor;
@@ -46,37 +60,55 @@ final class InputFeed implements TailMultiplexer.Subscriber {
   private final List<Item> incoming = new ArrayList<>();
   // From here on, a reset would skip records.
   private boolean started;
+  // The end of a snapshot that the feed is about to skip.
+  private @Nullable Position skipTo;
 
   // The monitor guards the fields below.
   private final Deque<Item> items = new ArrayDeque<>();
   private long bytes;
+  // The size of the batch that the handler has.
+  private long takenBytes;
+  private boolean full;
   private long topicId;
   private long stopAt;
   private @Nullable Position unstoredStart;
-  private @Nullable Position taken;
   private boolean atEnd;
   private @Nullable Failure failure;
   private boolean closed;
 
-  /** Any thread may make the object. It has no records at or above {@code stopAt}. */
-  InputFeed(Cluster cluster, TailMultiplexer multiplexer, TopicPartition place, long stopAt) {
-    this.cluster = cluster;
-    this.multiplexer = multiplexer;
+  /**
+   * Any thread may make the object. It has no records at or above {@code stopAt}.
+   *
+   * @param onSnapshotSkipped null unless the input is compacted; gets the end of a snapshot that a
+   *     start without a position has met
+   */
+  InputFeed(
+      Shared shared, TopicPartition place, long stopAt, @Nullable LongConsumer onSnapshotSkipped) {
+    cluster = shared.client.cluster;
+    this.shared = shared;
     this.place = place;
     this.stopAt = stopAt;
+    this.onSnapshotSkipped = onSnapshotSkipped;
   }
 
   /** Begins to read. A position counts as stored, and any other start gives a first step. */
-  void open(Start start) {
+  synchronized void open(Start start) {
+    shared.feeds.incrementAndGet();
     var call = Requests.ends(cluster, place.topic(), List.of(place.partition()));
     lookup = call;
+    long timeoutMs = stopAt == PRESENT_END ? shared.client.timeoutMs : Time.NEVER;
     call.start(
-        Time.NEVER, answer -> onBarrier(start, Requests.endsIn(answer).get(0)), this::onFailure);
+        timeoutMs, answer -> onBarrier(start, Requests.endsIn(answer).get(0)), this::onFailure);
   }
 
   /** Discards the records, and wakes {@link #take}. */
   synchronized void close() {
+    if (closed) {
+      return;
+    }
     closed = true;
+    shared.feeds.decrementAndGet();
+    items.clear();
     if (lookup != null) {
       lookup.cancel();
     }
@@ -86,6 +118,8 @@ final class InputFeed implements TailMultiplexer.Subscriber {
 
   /** Waits in the grant's thread. Returns null at the end, after a failure, or once closed. */
   synchronized @Nullable Step take(int recordsMax) throws InterruptedException {
+    takenBytes = 0;
+    returnIfRoom();
     while (!closed && unstoredStart == null && items.isEmpty() && !atEnd && failure == null) {
       wait();
     }
@@ -94,19 +128,23 @@ final class InputFeed implements TailMultiplexer.Subscriber {
     if (closed || (start == null && items.isEmpty())) {
       return null;
     }
-    Step step = start != null ? new Step(List.of(), start) : takeBatch(recordsMax);
-    taken = step.end;
-    return step;
+    return start != null ? new Step(List.of(), start) : takeBatch(recordsMax);
   }
 
-  /** The stored position, or the end of the last step. Any thread may ask. */
-  synchronized @Nullable Position taken() {
-    return taken;
+  /** Adds the partition and the cause, if the feed is held up. */
+  void addObstacle(Map<String, String> found) {
+    Failure ofLookup = lookup == null ? null : lookup.obstacle();
+    Failure ofStream = subscription == null ? null : subscription.obstacle();
+    if (ofLookup != null) {
+      found.put(place.toString(), "no leader confirms the end of its log: " + ofLookup);
+    } else if (ofStream != null) {
+      found.put(place.toString(), ofStream.toString());
+    }
   }
 
   /** Whether {@link #take} has returned all records below the end. Any thread may ask. */
   synchronized boolean isAtEnd() {
-    return atEnd && items.isEmpty();
+    return atEnd && items.isEmpty() && !closed;
   }
 
   /** Any thread may ask. */
@@ -125,11 +163,21 @@ final class InputFeed implements TailMultiplexer.Subscriber {
     } while (!items.isEmpty()
         && entries.size() < recordsMax
         && before - bytes + items.element().bytes <= BATCH_BYTES);
-    if (before > BATCH_BYTES && bytes <= BATCH_BYTES) {
-      cluster.loop.execute(this::subscribe);
-    }
+    takenBytes = before - bytes;
+    returnIfRoom();
     return new Step(
         List.copyOf(entries), new Position(last.entry.offset() + 1, last.epoch, topicId));
+  }
+
+  private long share() {
+    return MEMBER_BYTES / Math.max(1, shared.feeds.get());
+  }
+
+  private void returnIfRoom() {
+    if (full && bytes <= Math.min(BATCH_BYTES, share() / 3) && bytes + takenBytes < share()) {
+      full = false;
+      cluster.loop.execute(this::subscribe);
+    }
   }
 
   private synchronized void onBarrier(Start start, Position end) {
@@ -137,12 +185,11 @@ final class InputFeed implements TailMultiplexer.Subscriber {
     Start from = start == Values.Edge.LATEST ? Start.from(end.offset()) : start;
     if (start instanceof Values.AtPosition stored) {
       started = true;
-      taken = stored.position();
       if (!check(stored.position(), end)) {
         return;
       }
     }
-    if (stopAt != Long.MAX_VALUE) {
+    if (stopAt != NO_END) {
       // The topic may have been replaced by a shorter one.
       stopAt = Math.min(stopAt, end.offset());
     }
@@ -184,8 +231,8 @@ final class InputFeed implements TailMultiplexer.Subscriber {
 
   private synchronized void subscribe() {
     if (subscription == null && !closed && !atEnd && failure == null) {
-      subscription = multiplexer.newSubscription(requireNonNull(cursor), this);
-      if (stopAt != Long.MAX_VALUE) {
+      subscription = shared.multiplexer.newSubscription(requireNonNull(cursor), this);
+      if (stopAt != NO_END) {
         subscription.reportPosition();
       }
       subscription.start();
@@ -200,8 +247,11 @@ final class InputFeed implements TailMultiplexer.Subscriber {
   }
 
   @Override
-  public void onEntry(TailEvent.Entry entry, long epoch) {
-    if (epoch == Cursor.NO_POSITION) {
+  public synchronized void onEntry(TailEvent.Entry entry, long epoch) {
+    // One message may bring a reset and the first restored records.
+    if (skipTo != null || failure != null) {
+      return;
+    } else if (epoch == Cursor.NO_POSITION) {
       String text =
           "the partition begins with a snapshot whose records have no positions; if it was"
               + " restored, upgrade the nodes to 0.8.0";
@@ -218,11 +268,17 @@ final class InputFeed implements TailMultiplexer.Subscriber {
       onFailure(Failure.local(Status.Code.FAILED_PRECONDITION, "", text));
     } else if (event instanceof TailEvent.Reset reset && started) {
       onFailure(explain(reset));
+    } else if (event instanceof TailEvent.Reset reset && reset.snapshot() && onSnapshotSkipped != null) {
+      skipTo = position(reset.offset(), 0);
     }
   }
 
   @Override
   public synchronized void onMessage(int size) {
+    if (skipTo != null) {
+      skipSnapshot(skipTo);
+      return;
+    }
     Position reached = requireNonNull(cursor).position();
     atEnd = failure == null && reached != null && reached.offset() >= stopAt;
     // An earlier position may lie below the first record, and would not survive a restore.
@@ -238,7 +294,8 @@ final class InputFeed implements TailMultiplexer.Subscriber {
       }
     }
     incoming.clear();
-    if (atEnd || bytes >= LEAVE_BYTES) {
+    full = bytes >= LEAVE_BYTES || bytes + takenBytes >= share();
+    if (atEnd || full) {
       leave();
     }
     notifyAll();
@@ -251,14 +308,27 @@ final class InputFeed implements TailMultiplexer.Subscriber {
     notifyAll();
   }
 
-  /** Each epoch begins with a control record, so the record before has the same epoch. */
-  private synchronized Position before(Item item) {
-    return new Position(item.entry.offset(), item.epoch, topicId);
+  /** A group gets changes, and a snapshot has only their result. */
+  private void skipSnapshot(Position end) {
+    skipTo = null;
+    requireNonNull(onSnapshotSkipped).accept(end.offset());
+    leave();
+    cursor = Cursor.ofConsumer(place, Start.from(end), end.topicId());
+    subscribe();
   }
 
-  private static Failure explain(TailEvent.Reset reset) {
+  private synchronized Position position(long offset, long epoch) {
+    return new Position(offset, epoch, topicId);
+  }
+
+  /** Each epoch begins with a control record, so the record before has the same epoch. */
+  private Position before(Item item) {
+    return position(item.entry.offset(), item.epoch);
+  }
+
+  private Failure explain(TailEvent.Reset reset) {
     String text =
-        reset.snapshot()
+        reset.snapshot() && onSnapshotSkipped == null
             ? "a snapshot stands for the records below offset %d; a position among restored records"
                 + " needs the topic's id, an offset from the first record on, and nodes of 0.8.0"
             : "the records below offset %d were deleted before they were consumed";

@@ -1,12 +1,15 @@
 package io.quorum.client.internal;
 
 import io.grpc.Status;
+import io.quorum.client.LeadOptions;
 import io.quorum.v1.LeadRequest;
 import io.quorum.v1.LeadResponse;
 import io.quorum.v1.LeadServiceGrpc;
+import java.security.SecureRandom;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.NavigableMap;
+import java.util.Objects;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
@@ -60,6 +63,21 @@ final class LeadSession implements Call.Listener<LeadResponse> {
     heart = cluster.loop.newTimer();
   }
 
+  /** Returns the fields of a join that stay the same for one member. */
+  static LeadRequest.Join newIdentity(String topic, LeadOptions options) {
+    long instance = new SecureRandom().nextLong() | 1;
+    String host = Objects.toString(System.getenv("HOSTNAME"), "java");
+    String unique =
+        "%.60s-%d-%012x".formatted(host, ProcessHandle.current().pid(), instance >>> 16);
+    return LeadRequest.Join.newBuilder()
+        .setTopic(topic)
+        .setName(options.group())
+        .setMember(options.member().orElse(unique))
+        .setInstance(instance)
+        .setAddress(options.address())
+        .build();
+  }
+
   void start() {
     running = true;
     cluster.acquire(connection -> join(connection, Time.now() < noForwardUntil), this::rejoin);
@@ -85,6 +103,11 @@ final class LeadSession implements Call.Listener<LeadResponse> {
   /** Explains why the first join takes so long. */
   Failure timeout() {
     return retry.timeout();
+  }
+
+  /** Returns the failure that the session is retrying, if any. */
+  @Nullable Failure obstacle() {
+    return running ? retry.obstacle() : null;
   }
 
   /** Drops the request between two streams. */

@@ -1,8 +1,10 @@
 package io.quorum.client.internal;
 
+import io.grpc.Status;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -10,6 +12,15 @@ import org.jspecify.annotations.Nullable;
 final class MemberTables {
   // A table outlives its use by this time, because another grant of its partition often follows.
   private static final long LINGER_MS = 5000;
+
+  private static final Set<String> FAILURES_OF_TOPIC =
+      Set.of(
+          "ACCESS_DENIED",
+          "INCONSISTENT_CLUSTER_ID",
+          "RESTORING",
+          "TOPIC_REPLACED",
+          "UNAUTHENTICATED",
+          "UNKNOWN_TOPIC_OR_PARTITION");
 
   // The timer delays the start of a table that has failed.
   private record Kept(TableFeed feed, EventLoop.Timer start, EventLoop.Timer expiry) {}
@@ -27,6 +38,12 @@ final class MemberTables {
     this.session = session;
     this.onUpdate = onUpdate;
     multiplexer = new TailMultiplexer(client.cluster, true);
+  }
+
+  /** Whether no table of the topic can be read after this failure of one. */
+  static boolean endsAll(Failure failure) {
+    return FAILURES_OF_TOPIC.contains(failure.reason())
+        || failure.code() == Status.Code.UNIMPLEMENTED;
   }
 
   @Nullable TableFeed get(int partition) {

@@ -16,6 +16,7 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
@@ -40,6 +41,9 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   final EventLoop.Timer timer;
 
   boolean started;
+
+  /** The input that a consumer reads under this grant. */
+  @Nullable InputFeed input;
 
   private final EventLoop loop;
   private final TopicPartition place;
@@ -144,6 +148,20 @@ final class OwnedShard implements Shard, Sequencer.Owner {
       task.run();
     } else {
       afterEnd = task;
+    }
+  }
+
+  /** Adds the partitions that hold this shard up, each with its cause. */
+  void addObstacles(Map<String, String> found) {
+    Failure own = sequencer.obstacle();
+    if (own == null && table != null && !lost) {
+      own = table.feed.subscription.obstacle();
+    }
+    if (own != null) {
+      found.put(place.toString(), own.toString());
+    }
+    if (input != null) {
+      input.addObstacle(found);
     }
   }
 

@@ -24,6 +24,10 @@ final class RestartBackoff {
     return lengthMs;
   }
 
+  void reset(int partition) {
+    pauses.remove(partition);
+  }
+
   long leftMs(int partition) {
     Pause last = pauses.get(partition);
     return last == null ? 0 : Math.max(0, last.from + last.lengthMs - Time.now());

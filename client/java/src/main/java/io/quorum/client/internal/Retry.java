@@ -65,6 +65,11 @@ final class Retry {
     return hurried ? FORWARDED_ATTEMPT_MS : attemptMs;
   }
 
+  /** Returns the failure since the last success, if any. */
+  @Nullable Failure obstacle() {
+    return last;
+  }
+
   /** Returns the best explanation for a call whose time is over. */
   Failure timeout() {
     return last != null ? last : Failure.timedOut();

@@ -147,6 +147,11 @@ final class Sequencer {
     }
   }
 
+  /** Returns the failure that the oldest append is retrying, if any. */
+  @Nullable Failure obstacle() {
+    return closed == null && busy ? retry.obstacle() : null;
+  }
+
   /** Decides all appends at once, and refuses later ones. */
   void close(Failure cause) {
     if (closed != null) {

@@ -1,5 +1,6 @@
 package io.quorum.client.internal;
 
+import io.grpc.Status;
 import io.quorum.v1.LogServiceGrpc;
 import io.quorum.v1.TailManyRequest;
 import io.quorum.v1.TailManyResponse;
@@ -87,6 +88,7 @@ final class TailMultiplexer {
     private boolean caughtUp;
     private boolean reportsPosition;
     private boolean cancelled;
+    private @Nullable Failure stall;
 
     private Subscription(Cursor cursor, Subscriber subscriber) {
       this.cursor = cursor;
@@ -113,6 +115,11 @@ final class TailMultiplexer {
     /** Whether a node that was current has ever had nothing more to send. */
     boolean hasCaughtUp() {
       return caughtUp;
+    }
+
+    /** Returns the reason why records may not come at the moment, if any. */
+    @Nullable Failure obstacle() {
+      return cancelled ? null : stall != null ? stall : retry.obstacle();
     }
 
     /** Probes the node, because a caller waits for committed records. */
@@ -142,6 +149,7 @@ final class TailMultiplexer {
 
     private void leaveStream() {
       live = false;
+      stall = null;
       if (stream != null) {
         stream.remove(id);
         stream = null;
@@ -151,7 +159,12 @@ final class TailMultiplexer {
     private @Nullable Failure accept(TailResponse message) {
       established = true;
       TailResponse.Records records = message.getRecords();
-      if (!message.getProgress().hasStalled()) {
+      if (message.getProgress().hasStalled()) {
+        var info = message.getProgress().getStalled();
+        String text = "the node reports a stall " + info.getMetadataMap();
+        stall = Failure.local(Status.Code.UNAVAILABLE, info.getReason(), text);
+      } else {
+        stall = null;
         live = true;
         retry.reset();
         caughtUp |=

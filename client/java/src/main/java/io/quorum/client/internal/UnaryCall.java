@@ -72,6 +72,11 @@ abstract class UnaryCall<Q, R> {
     return -1;
   }
 
+  /** Returns the failure that the call is retrying, if any. */
+  final @Nullable Failure obstacle() {
+    return ended ? null : retry.obstacle();
+  }
+
   /** Makes the call from a user's thread. */
   final R await(long timeoutMs) {
     var outcome = new Outcome<R>();

@@ -1,0 +1,294 @@
+package io.quorum.client.internal;
+
+import static java.util.Objects.requireNonNull;
+
+import com.google.protobuf.ByteString;
+import io.grpc.Status;
+import io.quorum.client.Batch;
+import io.quorum.client.BatchHandler;
+import io.quorum.client.ConsumeOptions;
+import io.quorum.client.Position;
+import io.quorum.client.QuorumException;
+import io.quorum.client.ShardFailedException;
+import io.quorum.client.Start;
+import io.quorum.client.TailEvent;
+import io.quorum.client.Token;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The work of a consumer on one grant, in the grant's thread. It hands the input's records to the
+ * handler, and stores their positions.
+ */
+final class PartitionConsumer {
+  // No other partition could do better after one of these. A replaced input only makes each
+  // position invalid, until an operator carries it over.
+  static final Set<String> FAILURES_OF_TOPIC =
+      Set.of(
+          "ACCESS_DENIED",
+          "INCONSISTENT_CLUSTER_ID",
+          "UNAUTHENTICATED",
+          "UNKNOWN_TOPIC_OR_PARTITION");
+  private static final Set<String> GONE =
+      Set.of("OFFSET_OUT_OF_RANGE", "RECORDS_LOST", "TOPIC_REPLACED");
+  private static final Duration LEASE_PAUSE = Duration.ofMillis(100);
+  private static final String START_AGAIN =
+      "to start at the first retained record, which repeats every record";
+
+  /** The parts that all grants of one call share. */
+  record Context(
+      ConsumerGroup group,
+      ConsumeOptions options,
+      BatchHandler handler,
+      GroupMember member,
+      InputFeed.Shared feeds,
+      boolean compacted) {}
+
+  private record Records(OwnedShard shard, List<TailEvent.Entry> entries) implements Batch {
+    @Override
+    public int partition() {
+      return shard.partition();
+    }
+
+    @Override
+    public Token token() {
+      return shard.token();
+    }
+
+    @Override
+    public boolean held() {
+      return shard.acceptsAppends();
+    }
+
+    @Override
+    public boolean awaitLoss(Duration timeout) throws InterruptedException {
+      return shard.awaitLoss(timeout);
+    }
+  }
+
+  private final Context context;
+  private final GroupMember member;
+  private final EventLoop loop;
+  private final OwnedShard shard;
+  private final TopicPartition input;
+  private final TopicPartition group;
+  private final EventLoop.Timer overdue;
+  // The value in the group's topic, and its position. Both are null if it has none.
+  private @Nullable ByteString storedValue;
+  private @Nullable Position stored;
+
+  PartitionConsumer(Context context, OwnedShard shard) {
+    this.context = context;
+    this.shard = shard;
+    member = context.member;
+    loop = context.group.client().loop;
+    input = new TopicPartition(context.group.input(), shard.partition());
+    group = new TopicPartition(context.group.name(), shard.partition());
+    overdue = loop.newTimer();
+  }
+
+  /**
+   * Returns whether it has stored the position of all records below {@code stopAt}.
+   *
+   * @param start counts only if no position is stored
+   */
+  boolean run(Start start, long stopAt) throws InterruptedException, PartitionFailure {
+    load();
+    InputFeed feed = open(stored != null ? Start.from(stored) : start, stopAt, this::logSkip);
+    Failure failure;
+    boolean atEnd;
+    try {
+      atEnd = drain(feed) && feed.isAtEnd();
+      failure = feed.failure();
+    } finally {
+      loop.execute(feed::close);
+    }
+    if (failure != null) {
+      onInputFailed(failure);
+    }
+    return failure == null && atEnd && !shard.ended();
+  }
+
+  private void load() throws InterruptedException, PartitionFailure {
+    storedValue = shard.table().get(input.topic()).orElse(null);
+    try {
+      stored = storedValue == null ? null : StoredPosition.parse(storedValue);
+    } catch (IllegalArgumentException e) {
+      var failure = Failure.local(Status.Code.FAILED_PRECONDITION, "", "" + e.getMessage());
+      throw unusable("the stored value is no position", failure);
+    }
+  }
+
+  private InputFeed open(Start start, long stopAt, LongConsumer onSnapshotSkipped) {
+    var feed =
+        new InputFeed(context.feeds, input, stopAt, context.compacted ? onSnapshotSkipped : null);
+    loop.execute(
+        () -> {
+          feed.open(start);
+          shard.input = feed;
+          shard.whenEnded(feed::close);
+        });
+    return feed;
+  }
+
+  private void logSkip(long snapshotEnd) {
+    String text = "starting at offset %d, because a snapshot has replaced the earlier changes";
+    Log.write(Level.WARNING, describe(text.formatted(snapshotEnd)));
+  }
+
+  /** Returns whether it has stored the position of each step that it took. */
+  private boolean drain(InputFeed feed) throws InterruptedException, PartitionFailure {
+    var limit = new BatchLimit(context.options.batchRecords());
+    for (var step = feed.take(1); step != null; step = feed.take(limit.records())) {
+      if (!awaitLease()) {
+        return false;
+      } else if (step.entries().isEmpty()) {
+        store(step.end());
+      } else if (handle(step, limit)) {
+        store(step.end());
+        loop.execute(() -> member.resetBackoff(shard.partition()));
+      } else {
+        return false;
+      }
+    }
+    return true;
+  }
+
+  /** Returns false if the shard has ended. A renewal may be just about to arrive. */
+  private boolean awaitLease() throws InterruptedException {
+    while (!shard.held()) {
+      if (shard.awaitEnd(LEASE_PAUSE)) {
+        return false;
+      }
+    }
+    return true;
+  }
+
+  /** Returns false if the handler has given up after a loss, which is no failure. */
+  private boolean handle(InputFeed.Step step, BatchLimit limit) throws PartitionFailure {
+    try {
+      call(step, limit);
+      return true;
+    } catch (Throwable thrown) {
+      if (!shard.acceptsAppends()) {
+        return false;
+      }
+      throw failed(blame(step, thrown), thrown);
+    }
+  }
+
+  private void call(InputFeed.Step step, BatchLimit limit) throws Exception {
+    long timeoutMs = member.groupTimeoutMs();
+    long first = step.entries().get(0).offset();
+    loop.execute(() -> overdue.set(timeoutMs, () -> logOverdue(first, timeoutMs)));
+    try {
+      long startedAt = Time.now();
+      context.handler.handle(new Records(shard, step.entries()));
+      limit.onHandled(step.entries().size(), Time.now() - startedAt, timeoutMs);
+    } finally {
+      loop.execute(overdue::cancel);
+      // With the flag set, no position could be stored.
+      var unused = Thread.interrupted();
+    }
+  }
+
+  private void logOverdue(long first, long timeoutMs) {
+    String text =
+        "the batch from offset %d is still running after %d ms, so a stop or a rebalance may repeat"
+            + " it; if the handler needs that long, raise the group's lead.timeout.ms";
+    Log.write(Level.WARNING, describe(text.formatted(first, timeoutMs)));
+  }
+
+  private String blame(InputFeed.Step step, Throwable thrown) {
+    long first = step.entries().get(0).offset();
+    if (step.entries().size() > 1) {
+      return "the handler failed on offsets %d to %d: %s"
+          .formatted(first, step.end().offset() - 1, thrown);
+    }
+    String text = "the handler failed on offset %d: %s".formatted(first, thrown);
+    // A program that is stopping fails on sound records too.
+    boolean stopping = member.isClosing() || thrown instanceof InterruptedException;
+    return stopping ? text : text + "; " + advise("to skip the record", step.end());
+  }
+
+  private void store(Position position) {
+    ByteString value = ByteString.copyFromUtf8(StoredPosition.format(position));
+    try {
+      var unused = shard.put(input.topic(), value);
+    } catch (QuorumException e) {
+      if (FAILURES_OF_TOPIC.contains(e.reason())) {
+        loop.execute(() -> member.fail(e));
+      }
+      throw e;
+    }
+    storedValue = value;
+    stored = position;
+  }
+
+  private void onInputFailed(Failure failure) throws InterruptedException, PartitionFailure {
+    QuorumException error = failure.toRefusal();
+    if (FAILURES_OF_TOPIC.contains(failure.reason())
+        || failure.code() == Status.Code.UNIMPLEMENTED) {
+      loop.execute(() -> member.fail(error));
+    } else if (stored != null && GONE.contains(failure.reason())) {
+      String position = StoredPosition.format(stored);
+      throw unusable("the position " + position + " is gone: " + failure.reason(), failure);
+    } else {
+      throw failed(failure.message(), error);
+    }
+  }
+
+  private PartitionFailure unusable(String verdict, Failure failure) throws InterruptedException {
+    String text = "%s: %s; %s".formatted(verdict, failure.message(), remedy(failure));
+    return failed(text, failure.toRefusal());
+  }
+
+  private String remedy(Failure failure) throws InterruptedException {
+    long restoredEnd = failure.number("restored_end");
+    if (stored != null && restoredEnd >= 0) {
+      return advise(
+          "to continue at the restored end", new Position(restoredEnd, 0, stored.topicId()));
+    }
+    Position first = firstRetained();
+    String purpose = START_AGAIN;
+    if (failure.is("TOPIC_REPLACED")) {
+      purpose =
+          "if the topic was restored, carry the group over (docs/consume.md, \"Carry a group over"
+              + " a restore\"); otherwise, "
+              + START_AGAIN;
+    } else if (failure.is("OFFSET_OUT_OF_RANGE")
+        && first != null
+        && first.offset() > requireNonNull(stored).offset()) {
+      purpose = "to continue at the first retained record";
+    }
+    return first == null ? Advice.withoutCommand(purpose) : advise(purpose, first);
+  }
+
+  /** Returns the position that a new group would store first, or null if no node tells it. */
+  private @Nullable Position firstRetained() throws InterruptedException {
+    InputFeed feed = open(Start.earliest(), InputFeed.PRESENT_END, snapshotEnd -> {});
+    try {
+      InputFeed.Step step = feed.take(1);
+      return step == null ? null : new Position(step.end().offset(), 0, step.end().topicId());
+    } finally {
+      loop.execute(feed::close);
+    }
+  }
+
+  private String advise(String purpose, Position next) {
+    return Advice.movePosition(purpose, group, input.topic(), requireNonNull(storedValue), next);
+  }
+
+  private PartitionFailure failed(String problem, Throwable cause) {
+    return new PartitionFailure(
+        new ShardFailedException(describe(problem), cause, shard.partition()));
+  }
+
+  private String describe(String problem) {
+    return "consume %s in group %s: %s".formatted(input, group.topic(), problem);
+  }
+}
