@@ -18,15 +18,17 @@ func WordsOfAdvice(t *testing.T, message string) []string {
 }
 
 func TestASuggestedCommandSurvivesTheShell(t *testing.T) {
+	group := partitionName{"g", 1}
 	for _, stored := range []string{`{"offset":"3"}`, "plain", `it's $HOME \n "!" *`, "a\tb\n",
 		"\\'\xff\x01a", "grüß", "run: quorumctl x", strings.Repeat("x", 1024)} {
-		advice := positionAdvice("to test", partitionName{"g", 1}, "in", Position{7, 4, 0}, []byte(stored))
+		advice := positionAdvice("to test", group, "in", Position{7, 4, 0}, []byte(stored))
 		expectEqual(t, strings.Join(WordsOfAdvice(t, advice), "|"),
 			`put|g:1|in|{"topicId":"7","offset":"4"}|--if-value=`+stored)
-		expectEqual(t, strings.ContainsFunc(advice, func(r rune) bool { return r < ' ' || r > '~' }), false)
+		unprintable := func(r rune) bool { return r < ' ' || r > '~' }
+		expectEqual(t, strings.ContainsFunc(advice, unprintable), false)
 	}
 	for _, stored := range []string{"", "a\x00", strings.Repeat("x", 1025)} {
-		expectEqual(t, positionAdvice("to test", partitionName{"g", 1}, "in", Position{}, []byte(stored)),
+		expectEqual(t, positionAdvice("to test", group, "in", Position{}, []byte(stored)),
 			`see docs/consume.md, "Start again"`)
 	}
 }

@@ -36,7 +36,9 @@ type keyTopic struct {
 	written sync.Map
 }
 
-// lastWrite returns nil if the client has not written to the Txn's partition yet.
+// lastWrite returns nil if the client has not written to the Txn's partition yet. It hashes the
+// whole key, because with key.partitioner=prefix a node ignores the offset unless the Txn names its
+// partition.
 func (t *keyTopic) lastWrite(txn *pb.TxnRequest) *pb.KeyEntry {
 	partition := txn.GetPartition()
 	if txn.Partition == nil && len(txn.Puts) > 0 {
