@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNull;
 
 import io.quorum.client.internal.Checks;
 import io.quorum.client.internal.Values;
+import java.time.Duration;
 import java.util.Optional;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -14,6 +15,7 @@ public final class ConsumeOptions {
   private final int batchRecords;
   private final Start start;
   private final boolean untilEnd;
+  private final Duration storeInterval;
   private final Consumer<ShardFailedException> onError;
 
   private ConsumeOptions(Builder builder) {
@@ -21,6 +23,7 @@ public final class ConsumeOptions {
     batchRecords = builder.batchRecords;
     start = builder.start;
     untilEnd = builder.untilEnd;
+    storeInterval = builder.storeInterval;
     onError = builder.onError;
   }
 
@@ -49,6 +52,11 @@ public final class ConsumeOptions {
     return untilEnd;
   }
 
+  /** Returns the value of {@link Builder#storeInterval}. */
+  public Duration storeInterval() {
+    return storeInterval;
+  }
+
   /** Returns the value of {@link Builder#onError}. */
   public Consumer<ShardFailedException> onError() {
     return onError;
@@ -63,6 +71,7 @@ public final class ConsumeOptions {
     private int batchRecords = 1000;
     private Start start = Start.earliest();
     private boolean untilEnd;
+    private Duration storeInterval = Duration.ZERO;
     private Consumer<ShardFailedException> onError = error -> {};
 
     private Builder() {}
@@ -107,6 +116,19 @@ public final class ConsumeOptions {
      */
     public Builder untilEnd(boolean untilEnd) {
       this.untilEnd = untilEnd;
+      return this;
+    }
+
+    /**
+     * Stores positions only at this interval, so that batches do not wait for commits. A crash then
+     * repeats the batches of one interval, and one more. A stop, a rebalance and a failure of the
+     * handler still store the position first. The default is zero, which stores after each batch.
+     */
+    public Builder storeInterval(Duration interval) {
+      if (requireNonNull(interval, "storeInterval").isNegative()) {
+        throw new IllegalArgumentException("storeInterval must not be negative, but is " + interval);
+      }
+      storeInterval = interval;
       return this;
     }
 

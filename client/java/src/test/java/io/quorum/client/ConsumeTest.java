@@ -14,6 +14,7 @@ import io.quorum.v1.TrimTopicRequest;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -58,8 +59,7 @@ class ConsumeTest extends DevNodeFixture {
     create(1, 1);
     Committed first = append(0, 0, 1, 0);
     var stored = new CopyOnWriteArrayList<String>();
-    BatchHandler handler =
-        batch -> stored.add(client.get(group(), topic).value().orElseThrow().toStringUtf8());
+    BatchHandler handler = batch -> stored.add(stored());
     client.consume(topic, group(), untilEnd(Start.earliest()), handler).await();
     String wanted = ".*\"offset\":\"" + first.offset() + "\",\"lastEpoch\":\"[1-9].*";
     assertTrue(stored.get(0).matches(wanted), stored.toString());
@@ -191,7 +191,7 @@ class ConsumeTest extends DevNodeFixture {
       client.producer(group()).put(topic, pair.getKey());
       var failed = assertThrows(ShardFailedException.class, () -> readToEnd(Start.earliest()));
       assertTrue(failed.toString().contains(pair.getValue()), failed.toString());
-      assertEquals(pair.getKey(), client.get(group(), topic).value().orElseThrow().toStringUtf8());
+      assertEquals(pair.getKey(), stored());
       boolean expired = pair.getValue().contains("deleted");
       follow(failed, expired ? "to continue at the first retained record" : "repeats every record");
       assertEquals(List.of(4), readToEnd(Start.latest()));
@@ -329,6 +329,68 @@ class ConsumeTest extends DevNodeFixture {
                 .forEach(value -> values.add(value == null ? "-" : value.toStringUtf8()));
     client.consume(topic, group(), untilEnd(Start.earliest()), handler).await();
     assertEquals(List.of("a", "b", "-"), values);
+  }
+
+  @Test
+  void intervalDelaysStoresButFailureAndEndRepeatNothing() throws Exception {
+    create(1, 1);
+    append(0, 0, 6, 0);
+    var options =
+        ConsumeOptions.builder()
+            .untilEnd(true)
+            .batchRecords(1)
+            .storeInterval(Duration.ofSeconds(Long.MAX_VALUE))
+            .build();
+    var positions = new CopyOnWriteArrayList<String>();
+    BatchHandler handler =
+        batch -> {
+          positions.add(stored());
+          if (numbers(batch).contains(3)) {
+            throw new IOException("poison");
+          }
+        };
+    Member member = client.consume(topic, group(), options, handler);
+    var failed = assertThrows(ShardFailedException.class, member::await);
+    assertEquals(Collections.nCopies(4, positions.get(0)), positions);
+    follow(failed, "to skip the record");
+    var seen = new CopyOnWriteArrayList<Integer>();
+    client.consume(topic, group(), options, batch -> seen.addAll(numbers(batch))).await();
+    assertEquals(List.of(4, 5), seen);
+    assertEquals(List.of(), readToEnd(Start.earliest()));
+    var negative = Duration.ofMillis(-1);
+    assertThrows(
+        IllegalArgumentException.class, () -> ConsumeOptions.builder().storeInterval(negative));
+  }
+
+  @Test
+  void closeStoresNotedPosition() throws Exception {
+    create(1, 1);
+    append(0, 0, 1, 0);
+    var handled = new CountDownLatch(1);
+    var options = ConsumeOptions.builder().storeInterval(Duration.ofDays(1)).build();
+    try (var member = client.consume(topic, group(), options, batch -> handled.countDown())) {
+      handled.await();
+    }
+    assertEquals(List.of(), readToEnd(Start.earliest()));
+  }
+
+  @Test
+  void idlePartitionStoresNotedPositionWhenDue() throws Exception {
+    create(1, 1);
+    String wanted = "\"offset\":\"" + append(0, 0, 1, 0).end().offset() + "\"";
+    var options = ConsumeOptions.builder().storeInterval(Duration.ofMillis(100)).build();
+    try (Table table = client.table(group(), 0);
+        var member = client.consume(topic, group(), options, batch -> {})) {
+      Position seen = table.position();
+      while (!table.get(topic).orElse(ByteString.EMPTY).toStringUtf8().contains(wanted)) {
+        assertTrue(table.awaitChange(seen));
+        seen = table.position();
+      }
+    }
+  }
+
+  private String stored() {
+    return client.get(group(), topic).value().orElseThrow().toStringUtf8();
   }
 
   /** Does what the suggested command would do. java_client_test.py runs such commands in bash. */

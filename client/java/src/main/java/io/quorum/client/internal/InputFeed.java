@@ -116,13 +116,23 @@ final class InputFeed implements TailMultiplexer.Subscriber {
     notifyAll();
   }
 
-  /** Waits in the grant's thread. Returns null at the end, after a failure, or once closed. */
-  synchronized @Nullable Step take(int recordsMax) throws InterruptedException {
+  /** Waits in the grant's thread. Returns false if {@link #take} would still wait at that time. */
+  synchronized boolean awaitStep(long until) throws InterruptedException {
     takenBytes = 0;
     returnIfRoom();
     while (!closed && unstoredStart == null && items.isEmpty() && !atEnd && failure == null) {
-      wait();
+      long leftMs = until - Time.now();
+      if (leftMs <= 0) {
+        return false;
+      }
+      wait(leftMs);
     }
+    return true;
+  }
+
+  /** Waits in the grant's thread. Returns null at the end, after a failure, or once closed. */
+  synchronized @Nullable Step take(int recordsMax) throws InterruptedException {
+    var unused = awaitStep(Time.NEVER);
     Position start = unstoredStart;
     unstoredStart = null;
     if (closed || (start == null && items.isEmpty())) {

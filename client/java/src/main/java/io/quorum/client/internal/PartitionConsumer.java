@@ -1,6 +1,7 @@
 package io.quorum.client.internal;
 
 import static java.util.Objects.requireNonNull;
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import com.google.protobuf.ByteString;
 import io.grpc.Status;
@@ -77,9 +78,13 @@ final class PartitionConsumer {
   private final TopicPartition input;
   private final TopicPartition group;
   private final EventLoop.Timer overdue;
+  private final long intervalMs;
   // The value in the group's topic, and its position. Both are null if it has none.
   private @Nullable ByteString storedValue;
   private @Nullable Position stored;
+  // The position behind the handled records, if it is not stored yet, and the time to store it.
+  private @Nullable Position noted;
+  private long storeAt = Time.NEVER;
 
   PartitionConsumer(Context context, OwnedShard shard) {
     this.context = context;
@@ -89,6 +94,7 @@ final class PartitionConsumer {
     input = new TopicPartition(context.group.input(), shard.partition());
     group = new TopicPartition(context.group.name(), shard.partition());
     overdue = loop.newTimer();
+    intervalMs = Math.min(MILLISECONDS.convert(context.options.storeInterval()), Time.NEVER / 4);
   }
 
   /**
@@ -107,6 +113,8 @@ final class PartitionConsumer {
     } finally {
       loop.execute(feed::close);
     }
+    // A lost shard refuses this, and the member takes that for no failure.
+    storeNoted();
     if (failure != null) {
       onInputFailed(failure);
     }
@@ -140,22 +148,46 @@ final class PartitionConsumer {
     Log.write(Level.WARNING, describe(text.formatted(snapshotEnd)));
   }
 
-  /** Returns whether it has stored the position of each step that it took. */
+  /** Returns whether it has handled each step that it took. */
   private boolean drain(InputFeed feed) throws InterruptedException, PartitionFailure {
     var limit = new BatchLimit(context.options.batchRecords());
-    for (var step = feed.take(1); step != null; step = feed.take(limit.records())) {
-      if (!awaitLease()) {
-        return false;
+    while (true) {
+      if (!feed.awaitStep(storeAt)) {
+        storeNoted();
+      }
+      InputFeed.Step step = feed.take(limit.records());
+      if (step == null || !awaitLease()) {
+        return step == null;
       } else if (step.entries().isEmpty()) {
+        // Without a first position, records could expire unnoticed.
         store(step.end());
       } else if (handle(step, limit)) {
-        store(step.end());
-        loop.execute(() -> member.resetBackoff(shard.partition()));
+        note(step.end());
       } else {
         return false;
       }
     }
-    return true;
+  }
+
+  private void note(Position handled) {
+    if (noted == null) {
+      // All partitions are due at the same multiples, so that they share requests and fsyncs.
+      storeAt = intervalMs == 0 ? 0 : (Time.now() / intervalMs + 1) * intervalMs;
+    }
+    noted = handled;
+    if (Time.now() >= storeAt) {
+      storeNoted();
+    }
+  }
+
+  private void storeNoted() {
+    Position due = noted;
+    noted = null;
+    storeAt = Time.NEVER;
+    if (due != null) {
+      store(due);
+      loop.execute(() -> member.resetBackoff(shard.partition()));
+    }
   }
 
   /** Returns false if the shard has ended. A renewal may be just about to arrive. */
@@ -177,6 +209,8 @@ final class PartitionConsumer {
       if (!shard.acceptsAppends()) {
         return false;
       }
+      // The retry then begins at this batch, and the advice names the value that it will find.
+      storeNoted();
       throw failed(blame(step, thrown), thrown);
     }
   }
