@@ -65,12 +65,16 @@ class ConsumeOptions:
     start: GroupStart
     until_end: bool
     on_error: OnError | None
+    store_interval: float
 
     def __post_init__(self) -> None:
         check_text("topic", self.topic)
         check_text("group", self.group)
         check_int("batch_records", self.batch_records, 1, 2**31 - 1)
         check_flag("until_end", self.until_end)
+        if (interval := check_wait(self.store_interval, "store_interval")) < 0:
+            raise ValueError(f"store_interval must not be negative, not {self.store_interval}")
+        object.__setattr__(self, "store_interval", interval)
         if not isinstance(self.start, str | datetime):
             raise TypeError(
                 f'start must be "earliest", "latest" or a datetime, not {type(self.start).__name__}'

@@ -86,6 +86,9 @@ class PartitionConsumer:
         # The group's value, and its meaning. A suggested write has that value as its condition.
         self._stored = b""
         self._position: Position | None = None
+        # The position behind the handled batches, and the time at which it must be stored.
+        self._noted: Position | None = None
+        self._due: float | None = None
 
     async def run(self, call: Call, start: GroupStart, end: int | None) -> bool:
         """Returns True at the offset `end`, and False if the grant or the member ends before."""
@@ -114,15 +117,31 @@ class PartitionConsumer:
     async def _handle_all(self, call: Call, backlog: Backlog) -> bool:
         shard, member = self._shard, self._shared.member
         limit = BatchLimit(self._options.batch_records, member.group_timeout)
-        while shard.is_active():
-            async with self._explaining():
-                records = await backlog.take(limit.records)
-            if not records or not shard.is_active() or member.is_leaving:
-                return not records
-            last = records[-1]
-            behind = Position(last.offset + 1, last.leader_epoch, backlog.topic_id)
-            await self._despite_revoke(self._handle(call, records, behind, limit))
-        return False
+        try:
+            while shard.is_active():
+                if (records := await self._take(backlog, limit.records)) is None:
+                    await self._despite_revoke(self._store_noted())
+                    continue
+                if not records or not shard.is_active() or member.is_leaving:
+                    return not records
+                last = records[-1]
+                behind = Position(last.offset + 1, last.leader_epoch, backlog.topic_id)
+                await self._despite_revoke(self._handle(call, records, behind, limit))
+            return False
+        finally:
+            await self._despite_revoke(self._store_noted())
+
+    async def _take(self, backlog: Backlog, limit: int) -> list[Record] | None:
+        """Returns None if the noted position must be stored first."""
+        with contextlib.suppress(TimeoutError):
+            try:
+                async with asyncio.timeout_at(self._due):
+                    return await backlog.take(limit)
+            except QuorumError as error:
+                # The advice needs the stored value. The backlog raises its error again.
+                if self._noted is None:
+                    raise await self._explained(error) from None
+        return None
 
     async def _despite_revoke(self, work: Awaitable[None]) -> None:
         """A revoke cancels the caller, but only a loss cancels the work. So a planned move repeats
@@ -158,8 +177,11 @@ class PartitionConsumer:
             warning.cancel()
         if error is None:
             limit.note_batch(count, loop.time() - began)
-            await self._store(behind)
-            return self._shared.member.note_progress(self._partition)
+            if self._note(behind, loop.time()):
+                await self._store_noted()
+            return
+        # Retries must advance to a bad record, and the advice needs the stored value.
+        await self._store_noted()
         if not isinstance(error, Exception):
             raise Exit from error
         text = f"offset {first}" if first == last else f"offsets {first} to {last}"
@@ -230,6 +252,20 @@ class PartitionConsumer:
             if error.reason == "RECORDS_LOST":
                 raise
 
+    def _note(self, position: Position, now: float) -> bool:
+        """Returns True if the position is due. All partitions are due at the same multiples of the
+        interval, so that they share requests and fsyncs."""
+        self._noted, interval = position, self._options.store_interval
+        if self._due is None:
+            self._due = now - now % interval + interval if interval else now
+        return now >= self._due
+
+    async def _store_noted(self) -> None:
+        position, self._noted, self._due = self._noted, None, None
+        if position is not None and not self._shard.lost.is_set():
+            await self._store(position)
+            self._shared.member.note_progress(self._partition)
+
     async def _store(self, position: Position) -> None:
         value = format_position(position).encode()
         await self._shard.append([NewRecord(value, self._options.topic)], ends_by_cancel=False)
@@ -242,13 +278,16 @@ class PartitionConsumer:
         try:
             yield
         except QuorumError as error:
-            text = f"{self._name}: {error.message}"
-            if (position := self._position) is not None and error.reason in _GONE:
-                text = (
-                    f"{self._name}: the position {format_position(position)} is gone: "
-                    f"{error.message}; {await self._advice_for_gone(position, error)}"
-                )
-            raise type(error)(text, error.code, error.reason, error.metadata) from None
+            raise await self._explained(error) from None
+
+    async def _explained(self, error: QuorumError) -> QuorumError:
+        text = f"{self._name}: {error.message}"
+        if (position := self._position) is not None and error.reason in _GONE:
+            text = (
+                f"{self._name}: the position {format_position(position)} is gone: "
+                f"{error.message}; {await self._advice_for_gone(position, error)}"
+            )
+        return type(error)(text, error.code, error.reason, error.metadata)
 
     async def _advice_for_gone(self, position: Position, error: QuorumError) -> str:
         if (end := error.metadata.get("restored_end", "")).isdecimal():

@@ -308,6 +308,7 @@ class Client:
         batch_records: int = BATCH_RECORDS,
         start: GroupStart = "earliest",
         until_end: bool = False,
+        store_interval: float = 0,
         on_error: OnError | None = None,
         stop: threading.Event | None = None,
     ) -> None:
@@ -341,6 +342,9 @@ class Client:
             until_end: Return when this member's partitions have reached the ends that they had at
                 the call. A partition that fails is then not retried. The others go on, and the
                 first failure is raised at the end.
+            store_interval: Store positions only once in so many seconds, which is faster. A crash
+                then repeats the batches of one interval, and one more. A stop, a planned move and a
+                failed handler still store the position first. 0: store after each batch.
             on_error: Gets the partition and the error of each pause, such as a HandlerError. It
                 runs in the client's thread, and must not block.
 
@@ -350,7 +354,9 @@ class Client:
             HandlerError: `handle` has raised, with `until_end`.
             MemberReplacedError: A newer copy has the id.
         """
-        options = ConsumeOptions(topic, group, member, batch_records, start, until_end, on_error)
+        options = ConsumeOptions(
+            topic, group, member, batch_records, start, until_end, on_error, store_interval
+        )
         consume(self._core, self._thread, options, handle, stop)
 
     def owners(self, topic: str, *, name: str = "lead") -> Owners:

@@ -273,6 +273,7 @@ class Client(_Opens):
         batch_records: int = BATCH_RECORDS,
         start: GroupStart = "earliest",
         until_end: bool = False,
+        store_interval: float = 0,
         on_error: OnError | None = None,
     ) -> None:
         """Calls `handle` with the records of a topic, as a member of a consumer group.
@@ -280,7 +281,9 @@ class Client(_Opens):
         Each call of `handle` is a task, which is cancelled only if its partition is lost. Cancel
         `consume` to leave: it then waits for the running calls, and stores their positions.
         """
-        options = ConsumeOptions(topic, group, member, batch_records, start, until_end, on_error)
+        options = ConsumeOptions(
+            topic, group, member, batch_records, start, until_end, on_error, store_interval
+        )
         error = await Consumer(self._core, options, calls_in_task(handle)).run()
         if error is not None:
             raise error

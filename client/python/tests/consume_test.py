@@ -89,6 +89,12 @@ class ConsumeTest(WithGroup):
         self.drain()
         self.assertEqual(self.values(0), [b"%d" % number for number in range(21)])
 
+    def test_with_an_interval_the_end_stores_one_position_for_all_batches(self) -> None:
+        offsets = self.append(self.topic, 0, *map(str, range(20)))
+        self.drain(store_interval=1e9)
+        stored = [json.loads(one.value) for one in self.client.tail(self.group, 0, follow=False)]
+        self.assertEqual([int(one["offset"]) for one in stored], [offsets[0], offsets[-1] + 1])
+
     def test_a_batch_ends_at_about_one_mebibyte(self) -> None:
         for _ in range(12):
             self.append(self.topic, 0, bytes(400_000))

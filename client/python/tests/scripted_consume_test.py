@@ -14,9 +14,10 @@ import scripted_lead_test as scripts
 from quorum_client import Position, RecordsGoneError, Reset, SnapshotEnd
 from quorum_client._cursor import Cursor
 from quorum_client._groups import format_position, parse_position
+from quorum_client._partition_consumer import PartitionConsumer
 from quorum_client._v1.log_pb2 import TailResponse
 from scripted_lead_test import added, ending, grant, send
-from scripted_node import Talk, fail
+from scripted_node import Talk, fail, refuse
 from support import WAIT, until
 
 START = {"progress": {"next_offset": 0, "high_watermark": 113, "topic_id": 7}}
@@ -233,6 +234,83 @@ class BacklogTest(Consuming):
         self.name_first_retained(records(0))
         self.assertEqual(self.errors.get(timeout=WAIT).reason, "RECORDS_LOST")
         self.assertTrue(self.talk.hear().HasField("release"))
+
+
+class IntervalTest(Consuming):
+    # No position is due during a test.
+    options = {"store_interval": 1e9}
+
+    def handle(self, batch: quorum.Batch) -> None:
+        self.batches.put(batch)
+        if batch.records[0].offset == 13:
+            raise ValueError("bad")
+
+    def handle_two_batches(self) -> int:
+        feed = self.open(1)
+        send(self.many, feed, START, records(0, 1, 2))
+        self.assertEqual([self.offsets(), self.offsets()], [[0], [1, 2]])
+        self.assertEqual(self.stored_offsets(), [0])
+        return feed
+
+    def stored_offsets(self) -> list[int]:
+        return [position.offset for position in self.stored()]
+
+    def test_a_revoke_stores_the_position_before_the_release(self) -> None:
+        self.handle_two_batches()
+        self.talk.say(revoke=scripts.held((1, 9)))
+        self.assertTrue(self.talk.hear().HasField("release"))
+        self.assertEqual(self.stored_offsets(), [0, 3])
+
+    def test_a_loss_stores_nothing(self) -> None:
+        feed = self.handle_two_batches()
+        self.talk.say(lost=scripts.held((1, 9)))
+        self.assertEqual(self.many.hear().remove, [feed])
+        self.assertEqual(self.stored_offsets(), [0])
+
+    def test_the_skip_of_a_record_has_the_last_position_as_its_condition(self) -> None:
+        feed = self.handle_two_batches()
+        send(self.many, feed, records(13))
+        self.assertRegex(str(self.errors.get(timeout=WAIT)),
+                         'skip.*"offset":"14".*--if-value=.*"offset":"3"')
+        self.assertEqual(self.stored_offsets(), [0, 3])
+
+    def test_a_gone_position_is_stored_before_its_advice(self) -> None:
+        feed, reset = self.handle_two_batches(), {"reset": {"start_offset": 8}}
+        self.open(2)
+        send(self.many, feed, reset)
+        self.name_first_retained(reset, records(8))
+        self.assertRegex(str(self.errors.get(timeout=WAIT)), '--if-value=.*"offset":"3"')
+
+    def test_a_failed_store_suggests_no_skip(self) -> None:
+        feed = self.handle_two_batches()
+        self.node.appends.append(refuse("RESTORING"))
+        send(self.many, feed, records(13))
+        self.assertRegex(str(self.errors.get(timeout=WAIT)), "^RESTORING: by the script$")
+        self.assertTrue(self.talk.hear().HasField("release"))
+        self.assertEqual(self.stored_offsets(), [0, 3])
+
+    def test_positions_are_due_at_multiples_of_the_interval(self) -> None:
+        for first in (20.0, 27.5):
+            one = PartitionConsumer(mock.Mock(**{"options.store_interval": 10}), mock.Mock())
+            self.assertEqual([one._note(Position(1), now) for now in (first, 29.9, 30.0)],
+                             [False, False, True])
+
+    def test_a_bad_interval_is_refused(self) -> None:
+        for interval, kind in [(-1, ValueError), (float("nan"), ValueError), ("1s", TypeError)]:
+            self.assertRaisesRegex(kind, "store_interval", self.client.consume, "t", "g", print,
+                                   store_interval=interval)
+
+
+class ShortIntervalTest(Consuming):
+    options = {"store_interval": 0.05}
+
+    def test_an_idle_partition_stores_its_position_and_goes_on(self) -> None:
+        feed = self.open(1)
+        send(self.many, feed, START)
+        for offset in (0, 1):
+            send(self.many, feed, records(offset))
+            until("it is stored", lambda: Position(offset + 1, 2, 7) in self.stored())
+        self.assertEqual([position.offset for position in self.stored()], [0, 1, 2])
 
 
 if __name__ == "__main__":
