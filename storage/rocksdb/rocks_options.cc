@@ -122,6 +122,10 @@ rocksdb::ColumnFamilyOptions LogFamily(const RocksTuning& tuning,
 rocksdb::DBOptions MakeDatabaseOptions(const RocksTuning& tuning, const FatalHandler& fatal) {
   rocksdb::DBOptions options;
   options.env = tuning.env;
+  // Both are off by default today. Either could mislead WrittenFiles about the files that must
+  // exist.
+  options.async_wal_precreate = false;
+  options.reuse_manifest_on_open = false;
   options.info_log = std::make_shared<GlogLogger>();
   options.listeners.push_back(std::make_shared<FatalListener>(fatal));
 
