@@ -37,6 +37,7 @@ inline constexpr uint32_t kLevelOfHistory = 6;
 // Level 7.
 inline constexpr uint32_t kLevelOfPrefixPartitioner = 7;
 inline constexpr uint32_t kLevelOfDeletionProtection = 7;
+inline constexpr uint32_t kLevelOfCompressedBatches = 7;
 // The highest level that this program supports.
 inline constexpr uint32_t kFormatLevelMax = 7;
 
@@ -87,6 +88,8 @@ enum class Feature {
   kPrefixPartitioner,
   // The topic setting deletion.protection. Older programs would drop it.
   kDeletionProtection,
+  // The compressed form of a batch. Older programs treat it as corruption.
+  kCompressedBatches,
 };
 
 // The lowest level at which the feature may be written.
@@ -127,6 +130,8 @@ inline constexpr uint32_t LevelOf(Feature feature) {
       return kLevelOfPrefixPartitioner;
     case Feature::kDeletionProtection:
       return kLevelOfDeletionProtection;
+    case Feature::kCompressedBatches:
+      return kLevelOfCompressedBatches;
   }
   return kFormatLevelMax;
 }

@@ -36,8 +36,13 @@ class Mailbox {
 
   // Moves up to `count` items, oldest first, to the end of `items`.
   void Drain(size_t count, std::vector<Item>* items) {
+    Drain(count, items, [](const Item& /*next*/) { return true; });
+  }
+  // Stops before the first item for which `fits` returns false. It runs under the lock.
+  template <typename Fits>
+  void Drain(size_t count, std::vector<Item>* items, Fits fits) {
     MutexLock lock(&mutex_);
-    while (count-- > 0 && !items_.empty()) {
+    while (count-- > 0 && !items_.empty() && fits(items_.front())) {
       items->push_back(std::move(items_.front()));
       items_.pop_front();
     }

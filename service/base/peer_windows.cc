@@ -59,7 +59,7 @@ void PeerWindows::End(const Rules& rules, const Budget& budget,
   MutexLock lock(&mutex_);
   Link& link = LinkTo(rules, budget.peer, now);
   if (arrival.has_value()) {
-    link.arrived += arrival->bytes;
+    link.arrived += arrival->bytes - arrival->saved;
     link.fastest = std::min(link.fastest, took);
     const size_t used = arrival->bytes + arrival->sent_ahead;
     if (arrival->bytes > 0 && 2 * used >= budget.bytes) {

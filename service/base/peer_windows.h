@@ -74,6 +74,9 @@ class PeerWindows {
     // The credit that the responses of a standing Fetch have used since the request, apart from
     // `bytes`. Many small ones exhaust a budget as one large one does.
     size_t sent_ahead = 0;
+    // The part of `bytes` that compression has kept off the link. If it counted as throughput, the
+    // window would outgrow the link, and values that do not compress would then time out.
+    size_t saved = 0;
   };
 
   // The budget has at most `bytes_max`. `lanes` is the number of lanes in the fetch session.

@@ -310,6 +310,16 @@ enum class Plant {
   kOpenComponentHasOnePartition,
   // A retry's committed_offset counts although the client took it from another partition.
   kForeignCommittedOffsetCounts,
+  // A leader compresses although older programs may still have to read its log.
+  kLeaderCompressesBelowLevel,
+  // A follower stores a compressed batch without raising its directory's format level.
+  kCompressedBatchKeepsLevel,
+  // A leader compresses the batches of a compacted topic.
+  kCompactedTopicIsCompressed,
+  // A Fetch gets the compressed form without asking for it.
+  kReaderGetsCompressedForm,
+  // The window of a link grows with the plain size of compressed batches.
+  kLinkIsMeasuredInPlainBytes,
 };
 
 #ifdef QUORUM_PLANTS

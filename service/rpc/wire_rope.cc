@@ -41,8 +41,7 @@ void WireRope::AddPrefix(uint32_t number, size_t size) {
 
 void WireRope::AddBytes(absl::string_view bytes) { gathered_.append(bytes.data(), bytes.size()); }
 
-void WireRope::AddBatch(const RecordBatch& batch) {
-  const absl::string_view bytes = batch.bytes();
+void WireRope::AddBatch(const RecordBatch& batch, absl::string_view bytes) {
   if (bytes.size() < kReferredSizeMin) {
     AddBytes(bytes);
     return;

@@ -36,9 +36,9 @@ class WireRope {
   // `size` bytes of content next.
   void AddPrefix(uint32_t number, size_t size);
   void AddBytes(absl::string_view bytes);
-  // Adds the bytes of the batch. Small batches are copied, because that costs less than a
-  // reference.
-  void AddBatch(const RecordBatch& batch);
+  // Adds `bytes`, which must be one of the batch's forms. Small batches are copied, because that
+  // costs less than a reference.
+  void AddBatch(const RecordBatch& batch, absl::string_view bytes);
 
   // Returns everything that was added, and leaves the rope empty.
   grpc::ByteBuffer Finish();

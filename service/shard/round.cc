@@ -16,7 +16,14 @@ MonoTime Router::RunOnce() {
   if (due_ < now - context_.config.raft.fetch_timeout * 3 / 2) FireTimers();
   items_.clear();
   mailbox_.Drain(context_.config.round_items_max, &items_);
-  clients_.Drain(context_.config.round_items_max, &items_);
+  size_t appended = 0;
+  clients_.Drain(context_.config.round_items_max, &items_, [&](const MailboxItem& next) {
+    const auto* append = std::get_if<PostedAppend>(&next);
+    if (append == nullptr) return true;
+    const bool is_first = appended == 0;
+    appended += append->call.draft.records.size();
+    return is_first || appended <= context_.config.round_append_bytes_max;
+  });
   for (MailboxItem& item : items_) OnItem(std::move(item));
   FireTimers();
   FinishRound();

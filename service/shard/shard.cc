@@ -117,12 +117,17 @@ const LogStart* Shard::FindStart(PartitionId partition) const {
   return found == nullptr ? nullptr : &found->points().start();
 }
 
+uint64_t Shard::PlainBytes(PartitionId partition) const {
+  const HostedReplica& hosted = *router_->replicas().Find(partition);
+  const LogStart& start = hosted.points().start();
+  return start.image.size + hosted.log.derived.BytesAbove(start.state.get());
+}
+
 uint64_t Shard::FoldBytes(PartitionId partition) const {
   const HostedReplica* found = router_->replicas().Find(partition);
   if (found == nullptr || found->policy.kind != CleanupPolicy::Kind::kCompact) return 0;
   // In the worst case each record of the log has a new key.
-  const LogStart& start = found->points().start();
-  return start.image.size + found->log.derived.BytesAbove(start.state.get());
+  return PlainBytes(partition);
 }
 
 bool Shard::HasFullProducerTable(PartitionId partition) const {

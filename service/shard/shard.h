@@ -90,6 +90,8 @@ class Shard : public ShardApi {
   const LogStart* FindStart(PartitionId partition) const;
   // The size of the largest image that a fold of the partition may have to build now.
   uint64_t FoldBytes(PartitionId partition) const;
+  // The size of a hosted replica's snapshot and log, without compression.
+  uint64_t PlainBytes(PartitionId partition) const;
   // The part of that which the next fold may free.
   uint64_t UncompactedBytes(PartitionId partition) const;
   // Whether each new producer of an open replica evicts an old one.

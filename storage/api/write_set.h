@@ -113,7 +113,7 @@ struct PutCatalogPosition {
 };
 
 // Raises the format level of the directory (service/base/format_level.h). It is written before
-// anything of that level, and may be repeated.
+// anything of that level, and may be repeated. The writer never lowers the level.
 struct PutFormatLevel {
   uint32_t level = 0;
 };

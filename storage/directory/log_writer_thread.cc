@@ -122,9 +122,12 @@ bool LogWriterThread::WaitForGroup(std::vector<Queued>* group) {
 void LogWriterThread::TakeGroup(std::vector<Queued>* group) {
   size_t bytes = 0;
   while (!queue_.empty() && bytes < options_.group_bytes_max) {
-    for (const Write& write : queue_.front().set.writes) {
+    for (Write& write : queue_.front().set.writes) {
       const auto* append = std::get_if<AppendBatch>(&write);
       if (append != nullptr) bytes += append->batch.size();
+      // Each shard knows only the level that it has stored itself, so one that lags would lower it.
+      auto* put = std::get_if<PutFormatLevel>(&write);
+      if (put != nullptr) put->level = format_level_ = std::max(format_level_, put->level);
     }
     group->push_back(std::move(queue_.front()));
     queue_.pop_front();

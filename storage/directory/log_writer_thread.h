@@ -145,6 +145,8 @@ class LogWriterThread : public LogWriter {
   Database& database_;
   const std::unique_ptr<AckedFloor> floor_;
   uint64_t synced_number_;
+  // The highest level of any PutFormatLevel so far.
+  uint32_t format_level_ = 0;
   const std::shared_ptr<KnownStarts> starts_;
   // When the oldest write that the floor does not cover was synced.
   MonoTime behind_since_;

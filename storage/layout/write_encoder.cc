@@ -56,7 +56,7 @@ void Encode(const PutElectionState& write, OperationSink* sink) {
 
 void Encode(const AppendBatch& write, OperationSink* sink) {
   sink->Put(ColumnFamily::kLog, OffsetKey(write.partition, write.batch.base_offset()),
-            write.batch.bytes());
+            write.batch.stored_bytes());
 }
 
 void Encode(const PutLeaderEpoch& write, OperationSink* sink) {

@@ -9,6 +9,7 @@
 #include "absl/strings/string_view.h"
 #include "quorum/v1/record.pb.h"
 #include "service/base/check.h"
+#include "service/base/log/compressed_form.h"
 #include "service/base/log/control_record.h"
 #include "service/base/log/producer.h"
 #include "service/base/log/record_batch.h"
@@ -105,6 +106,27 @@ Rewritten RewriteBatch(absl::string_view input) {
   return std::string(again->bytes().substr(kCrcFieldBytes));
 }
 
+// A mutated frame rarely keeps the crc, so the frame alone decides whether the input is accepted.
+Rewritten ReadCompressedForm(absl::string_view input) {
+  const auto batch = RecordBatch::Parse(kLogPartition, input);
+  const absl::StatusOr<std::string> plain = PlainFormOf(input);
+  if (!plain.ok()) {
+    CHECK(!batch.ok() || !batch->is_compressed());
+    return std::nullopt;
+  }
+  CHECK_LE(plain->size(), kUncompressedBytesMax);
+  CHECK_EQ(batch.ok(), !IsCompressedForm(*plain) && RecordBatch::Parse(kLogPartition, *plain).ok());
+  CHECK(!batch.ok() || (batch->bytes() == *plain && batch->stored_bytes() == input));
+  return std::string(input);
+}
+
+RecordBatch CompressibleBatch(size_t value_bytes) {
+  RecordsBuilder builder;
+  for (const char* key : {"ann", "bob", "eve"})
+    builder.Add({key, std::string(value_bytes, key[0]), {}, std::nullopt});
+  return RecordBatch::Seal(kLogPartition, Offset(5), Epoch(2), builder.Finish(1'000)).Compressed();
+}
+
 }  // namespace
 
 std::vector<Parser> Parsers() {
@@ -113,7 +135,11 @@ std::vector<Parser> Parsers() {
   for (const RecordBatch& batch : SampleLog(kLogPartition)) {
     (batch.control() ? control : records).seeds.emplace_back(batch.bytes().substr(kCrcFieldBytes));
   }
-  return {records, control};
+  Parser compressed{"compressed", ReadCompressedForm, {}};
+  for (const size_t bytes : {size_t{100}, size_t{100'000}}) {
+    compressed.seeds.emplace_back(CompressibleBatch(bytes).stored_bytes());
+  }
+  return {records, control, compressed};
 }
 
 }  // namespace quorum::fuzz

@@ -158,6 +158,11 @@ constexpr NamedPlant kPlants[] = {
     {"LaggingCatalogDeniesTopic", Plant::kLaggingCatalogDeniesTopic},
     {"OpenComponentHasOnePartition", Plant::kOpenComponentHasOnePartition},
     {"ForeignCommittedOffsetCounts", Plant::kForeignCommittedOffsetCounts},
+    {"LeaderCompressesBelowLevel", Plant::kLeaderCompressesBelowLevel},
+    {"CompressedBatchKeepsLevel", Plant::kCompressedBatchKeepsLevel},
+    {"CompactedTopicIsCompressed", Plant::kCompactedTopicIsCompressed},
+    {"ReaderGetsCompressedForm", Plant::kReaderGetsCompressedForm},
+    {"LinkIsMeasuredInPlainBytes", Plant::kLinkIsMeasuredInPlainBytes},
 };
 
 }  // namespace

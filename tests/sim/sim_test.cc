@@ -100,6 +100,17 @@ TEST(SimCluster, LockersTakeTurns) {
   EXPECT_GT(statistics.Get(Counter::kLockTurnsTaken), 0u);
 }
 
+TEST(SimCluster, LeadersCompress) {
+  Statistics statistics;
+  for (uint64_t seed = 1'001; seed <= 1'011; ++seed) {
+    if (!DrawOptions(seed).compressed_bytes_min.has_value()) continue;
+    SimCluster cluster(DrawOptions(seed), &statistics, nullptr);
+    cluster.Run();
+    EXPECT_FALSE(cluster.failed()) << "seed " << seed << ": " << cluster.failure();
+  }
+  EXPECT_GT(statistics.Get(Counter::kCompressedBatches), 0u);
+}
+
 TEST(SimCluster, OwnersCompareAndSetBesideTheUsersOfKeys) {
   Statistics statistics;
   for (uint64_t seed = kFirstOwnerSeed; seed < kFirstOwnerSeed + 30; ++seed) {

@@ -19,5 +19,7 @@ constexpr uint32_t kProducerIdField = 7;
 constexpr uint32_t kProducerEpochField = 8;
 constexpr uint32_t kBaseSequenceField = 9;
 constexpr uint32_t kControlField = 10;
+// The only field of the compressed form.
+constexpr uint32_t kZstdField = 13;
 
 }  // namespace quorum

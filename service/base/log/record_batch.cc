@@ -16,6 +16,7 @@
 #include "service/base/ids.h"
 #include "service/base/little_endian.h"
 #include "service/base/log/batch_fields.h"
+#include "service/base/log/compressed_form.h"
 #include "service/base/wire.h"
 
 namespace quorum {
@@ -162,7 +163,27 @@ RecordBatch RecordBatch::Seal(PartitionId partition, Offset base_offset, Epoch e
   return RecordBatch(header, std::make_shared<const std::string>(std::move(bytes)));
 }
 
+RecordBatch RecordBatch::Compressed() const {
+  RecordBatch batch = *this;
+  if (std::optional<std::string> form = CompressedFormOf(bytes())) {
+    batch.compressed_ = std::make_shared<const std::string>(*std::move(form));
+  }
+  return batch;
+}
+
 absl::StatusOr<RecordBatch> RecordBatch::Parse(PartitionId partition, absl::string_view bytes) {
+  const bool is_compressed = IsCompressedForm(bytes);
+  absl::StatusOr<std::string> plain = is_compressed ? PlainFormOf(bytes) : std::string(bytes);
+  if (!plain.ok()) return plain.status();
+  const absl::StatusOr<Header> header = Verify(partition, *plain);
+  if (!header.ok()) return header.status();
+  RecordBatch batch(*header, std::make_shared<const std::string>(*std::move(plain)));
+  if (is_compressed) batch.compressed_ = std::make_shared<const std::string>(bytes);
+  return batch;
+}
+
+absl::StatusOr<RecordBatch::Header> RecordBatch::Verify(PartitionId partition,
+                                                        absl::string_view bytes) {
   wire::Reader reader(bytes);
   wire::Field crc;
   if (!reader.Next(&crc) || crc.number != kCrcField || crc.type != wire::Type::kFixed32) {
@@ -174,7 +195,7 @@ absl::StatusOr<RecordBatch> RecordBatch::Parse(PartitionId partition, absl::stri
   Header header;
   absl::Status status = ParseHeader(bytes, &header);
   if (!status.ok()) return status;
-  return RecordBatch(header, std::make_shared<const std::string>(bytes));
+  return header;
 }
 
 absl::Status RecordBatch::ParseHeader(absl::string_view bytes, Header* header) {

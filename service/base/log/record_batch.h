@@ -17,6 +17,10 @@
 //      included, see the same header. Unknown fields are kept;
 //   6. its producer stamp is complete and in range, or absent; a control batch has none.
 //
+// A batch may also hold a *compressed form* (compressed_form.h), which disks and replicas get
+// instead of the plain bytes. Replicas may differ in form, so only the plain bytes identify a
+// batch.
+//
 // The content of the records is not checked here. The code that reads the records checks it
 // (record_check.h).
 //
@@ -79,10 +83,10 @@ class RecordBatch {
   static RecordBatch Seal(PartitionId partition, Offset base_offset, Epoch epoch,
                           const BatchDraft& draft);
 
-  // Reads one batch that came from a peer or from the disk, and copies its bytes. Returns DATA_LOSS
-  // if the crc does not match, and INVALID_ARGUMENT if the bytes are not a batch. For a batch that
-  // was cut short, the result is DATA_LOSS, or INVALID_ARGUMENT if not even the first field is
-  // complete.
+  // Reads one batch that came from a peer or from the disk, in either form, and copies its bytes.
+  // Returns DATA_LOSS if the crc does not match or the compressed form is broken, and
+  // INVALID_ARGUMENT if the bytes are not a batch. For a batch that was cut short, the result is
+  // DATA_LOSS, or INVALID_ARGUMENT if not even the first field is complete.
   static absl::StatusOr<RecordBatch> Parse(PartitionId partition, absl::string_view bytes);
 
   Offset base_offset() const { return header_.base_offset; }
@@ -102,6 +106,16 @@ class RecordBatch {
   size_t size() const { return bytes_->size(); }
   uint32_t crc() const;
 
+  // The same batch with a compressed form, if that is worth it.
+  RecordBatch Compressed() const;
+  // The same batch without one.
+  RecordBatch Plain() const { return {header_, bytes_}; }
+  bool is_compressed() const { return compressed_ != nullptr; }
+  // The compressed form, or else bytes().
+  absl::string_view stored_bytes() const { return is_compressed() ? *compressed_ : *bytes_; }
+  // The bytes of both forms.
+  size_t memory_size() const { return size() + (is_compressed() ? compressed_->size() : 0); }
+
  private:
   struct Header {
     Offset base_offset;
@@ -115,11 +129,14 @@ class RecordBatch {
 
   RecordBatch(Header header, std::shared_ptr<const std::string> bytes);
 
+  // The header of a plain batch whose crc matches.
+  static absl::StatusOr<Header> Verify(PartitionId partition, absl::string_view bytes);
   // Fills `header` from the fields of `bytes`, which start at the crc field.
   static absl::Status ParseHeader(absl::string_view bytes, Header* header);
 
   Header header_;
   std::shared_ptr<const std::string> bytes_;
+  std::shared_ptr<const std::string> compressed_;
 };
 
 }  // namespace quorum

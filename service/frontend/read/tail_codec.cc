@@ -27,7 +27,7 @@ grpc::ByteBuffer EncodeTailRecords(const TailRecords& records,
   for (const TailBatch& batch : records.batches) {
     if (batch.whole.has_value()) {
       rope.AddPrefix(kBatches, batch.whole->size());
-      rope.AddBatch(*batch.whole);
+      rope.AddBatch(*batch.whole, batch.whole->bytes());
     } else {
       rope.AddPrefix(kBatches, batch.cut.size());
       rope.AddBytes(batch.cut);

@@ -275,6 +275,10 @@ std::vector<Flag> SizeFlags(Flags* flags) {
                  "[stable] Memory for recent batches, for all shards together. With 64 MiB, "
                  "followers that keep up cause no reads from the disk. "
                  "A batch counts 160 bytes more. Raise it if readers often lag."),
+      BoolFlag("compress_batches", &serve.shard.compresses_batches,
+               "[stable] From format level 7 on, a leader compresses each batch of at least 2 KiB "
+               "with zstd, except in compacted topics. Default: on. Turn it off on all nodes if a "
+               "secret may share a batch with an attacker's text, because sizes could reveal it."),
       NumberFlag(
           "unsynced_bytes_max", &serve.shard.unsynced_bytes_max, kMiB, kTiB,
           "[stable] Limit of appended bytes that await their fsync, for all shards together. Above "

@@ -55,6 +55,7 @@ void Census::Add(const Census& other) {
   loading_members += other.loading_members;
   largest_snapshot_bytes = std::max(largest_snapshot_bytes, other.largest_snapshot_bytes);
   uncompacted += other.uncompacted;
+  plain_bytes += other.plain_bytes;
   full_producer_tables.insert(other.full_producer_tables.begin(), other.full_producer_tables.end());
   for (const auto& [topic, reach] : other.histories) histories[topic].Add(reach);
   margin.Add(other.margin);
@@ -111,6 +112,7 @@ void CensusCollector::Take(MonoTime now) {
     if (replica.is_voter() && !replica.quarantine().has_value() && !IsOutsider(id, replica)) {
       census.lag = std::max(census.lag, replica.Lag(now));
     }
+    census.plain_bytes += shard.PlainBytes(id);
     if (const uint64_t fold = shard.FoldBytes(id); fold > 0) {
       census.largest_snapshot_bytes = std::max(census.largest_snapshot_bytes, fold);
       census.uncompacted += shard.UncompactedBytes(id);

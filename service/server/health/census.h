@@ -56,6 +56,8 @@ struct Census {
   uint64_t largest_snapshot_bytes = 0;
   // The bytes of the logs of compacted topics, without their snapshots.
   uint64_t uncompacted = 0;
+  // The snapshots and logs of all replicas, without compression.
+  uint64_t plain_bytes = 0;
   // Among the partitions that are led here.
   std::set<PartitionId> full_producer_tables;
   std::map<TopicId, HistoryReach> histories;

@@ -82,6 +82,7 @@ struct NodeStats {
   storage::DiskUse disk_use;
   // See Census.
   uint64_t uncompacted_bytes = 0;
+  uint64_t plain_bytes = 0;
   // The led partitions whose producer table is full, by the name of their topic.
   std::vector<std::pair<std::string, uint32_t>> full_producer_tables;
   // Of the partitions that are led here.

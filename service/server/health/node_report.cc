@@ -42,6 +42,7 @@ void ReportDisk(const NodeStats& stats, NodeAnswer::Disk* disk) {
   disk->set_room(ReportedRoom(stats.disk_room));
   disk->set_live_bytes(stats.disk_use.blobs_live + stats.disk_use.images);
   disk->set_garbage_bytes(stats.disk_use.blobs_garbage);
+  disk->set_plain_bytes(stats.plain_bytes);
   disk->set_uncompacted_bytes(stats.uncompacted_bytes);
   disk->set_compaction_reserve_bytes(stats.compaction_reserve);
   ReportTimes(stats.writer.sync_times, disk->mutable_sync_times());

@@ -1,5 +1,9 @@
 #include "service/shard/api/peer_messages.h"
 
+#include <algorithm>
+
+#include "service/base/plant.h"
+
 namespace quorum::shard {
 
 size_t CarriedBytes(const FetchAnswer& answer, std::optional<PartitionId> only) {
@@ -27,6 +31,21 @@ size_t CarriedBytes(const LaneResponse& response, std::optional<PartitionId> onl
   return carried;
 }
 
+size_t BytesOnLink(const LaneResponse& response) {
+  const auto* fetched = std::get_if<FetchAnswer>(&response.body);
+  if (fetched == nullptr) return CarriedBytes(response);
+  size_t bytes = fetched->piece.has_value() ? fetched->piece->bytes.size() : 0;
+  for (const FetchAnswerEntry& entry : fetched->entries) {
+    for (const RecordBatch& batch : entry.batches) bytes += batch.stored_bytes().size();
+  }
+  return bytes;
+}
+
+void KeepPlain(std::vector<RecordBatch>* batches) {
+  if (Planted(Plant::kReaderGetsCompressedForm)) return;
+  for (RecordBatch& batch : *batches) batch = batch.Plain();
+}
+
 bool HasMore(const LaneResponse& response) {
   const auto* fetched = std::get_if<FetchAnswer>(&response.body);
   return fetched != nullptr && fetched->session.has_value() && fetched->session->more;
@@ -36,9 +55,13 @@ std::optional<PeerWindows::Arrival> ArrivalOf(const std::optional<LaneResponse>&
                                               bool may_have_waited) {
   if (!response.has_value()) return std::nullopt;
   const auto* fetched = std::get_if<FetchAnswer>(&response->body);
-  return PeerWindows::Arrival{CarriedBytes(*response),
-                              CarriedBytes(*response, kMetadataPartition) > 0, may_have_waited,
-                              fetched != nullptr && fetched->piece.has_value()};
+  PeerWindows::Arrival arrival{CarriedBytes(*response),
+                               CarriedBytes(*response, kMetadataPartition) > 0, may_have_waited,
+                               fetched != nullptr && fetched->piece.has_value()};
+  if (!Planted(Plant::kLinkIsMeasuredInPlainBytes)) {
+    arrival.saved = arrival.bytes - std::min(arrival.bytes, BytesOnLink(*response));
+  }
+  return arrival;
 }
 
 }  // namespace quorum::shard

@@ -154,6 +154,8 @@ struct FetchBatch {
   Duration max_wait = Duration::zero();
   size_t max_bytes = 0;
   std::vector<FetchEntry> entries;
+  // Otherwise the answers have only plain batches.
+  bool accepts_compressed = false;
 };
 
 // Asks for a piece of a snapshot (service/base/log/snapshot_codec.h), or of an image alone. Any
@@ -318,9 +320,14 @@ struct LaneResponse {
   std::optional<int64_t> wall_time_ms = std::nullopt;
 };
 
-// The bytes of records and snapshots in an answer; with `only`, those of that partition.
+// The bytes of records and snapshots in an answer; with `only`, those of that partition. Whole
+// batches count with their plain size, as in all budgets.
 size_t CarriedBytes(const FetchAnswer& answer, std::optional<PartitionId> only = std::nullopt);
 size_t CarriedBytes(const LaneResponse& response, std::optional<PartitionId> only = std::nullopt);
+// CarriedBytes in the form that travels.
+size_t BytesOnLink(const LaneResponse& response);
+// Drops the compressed forms, for a fetcher that has not asked for them.
+void KeepPlain(std::vector<RecordBatch>* batches);
 // Whether another response to the same request follows.
 bool HasMore(const LaneResponse& response);
 // The outcome of a request, for PeerWindows::End.

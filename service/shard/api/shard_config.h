@@ -96,6 +96,11 @@ struct ShardConfig {
   size_t mailbox_max = 100'000;
   // How many items of each kind one round takes, so that writes and timers never wait for long.
   size_t round_items_max = 4'096;
+  // A round also takes no further append once it has so many bytes, because it may compress them.
+  size_t round_append_bytes_max = 8 << 20;
+  // Whether a leader compresses the batches of clients, and from which size on.
+  bool compresses_batches = true;
+  size_t compressed_bytes_min = 2 << 10;
   // How many timers fire in one round.
   size_t round_timers_max = 16'384;
   // The size of the cache of recent batches.

@@ -152,6 +152,7 @@ class Fetches {
     size_t bytes = 0;
     size_t bytes_left = 0;
     bool has_records = false;
+    bool accepts_compressed = false;
     // Answers whose records have not been read yet, in the order in which they came: that of the
     // request, unless a replica had to wait. Bounded by the request.
     std::deque<Ready> offers;

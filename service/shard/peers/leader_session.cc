@@ -79,7 +79,10 @@ std::optional<LeaderSession::Released> LeaderSession::Execute(const FetchBatch& 
   CHECK_EQ(batch.session->request_number, executed_request_ + 1);
   std::optional<Released> released;
   if (parked_.has_value()) released = AnswerParked(GatherReady(read_cache), /*more=*/false);
-  if (executed_request_ == 0) opened_at_ = now;
+  if (executed_request_ == 0) {
+    opened_at_ = now;
+    accepts_compressed_ = batch.accepts_compressed;
+  }
   executed_request_ = batch.session->request_number;
   executed_at_ = now;
   newest_answer_seen_ = std::max(newest_answer_seen_, batch.session->newest_answer_seen);

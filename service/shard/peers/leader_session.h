@@ -321,6 +321,8 @@ class LeaderSession {
   // The limits of the newest executed request.
   size_t max_bytes_ = 0;
   size_t piece_bytes_ = 0;
+  // Fixed by the first request, so that all pieces of a batch have one form.
+  bool accepts_compressed_ = false;
   SendCredit credit_;
   // See TakeStanding.
   std::set<PartitionId> to_park_;

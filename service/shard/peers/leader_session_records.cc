@@ -116,10 +116,11 @@ bool LeaderSession::Gather(PartitionId partition, Ready* ready, const ReadCache&
     if (cached->empty()) return false;
     batches = *std::move(cached);
   }
+  if (!accepts_compressed_) KeepPlain(&batches);
   const size_t piece_bytes = gathering->piece_bytes;
   const size_t cut_bytes = gathering->cut_bytes;
   const bool in_pieces = ready->sent > 0 || (piece_bytes > 0 && !batches.empty() &&
-                                             batches.front().size() > piece_bytes);
+                                             batches.front().stored_bytes().size() > piece_bytes);
   std::optional<OffsetAndEpoch> end;
   if (in_pieces) end = EndOf(batches.front());
   if (in_pieces && !GatherPiece(partition, ready, gathering)) return false;
@@ -160,7 +161,7 @@ bool LeaderSession::GatherPiece(PartitionId partition, Ready* ready, Gathering* 
   }
   ready->range.reset();
   batches.erase(std::next(batches.begin()), batches.end());
-  const absl::string_view whole = batches.front().bytes();
+  const absl::string_view whole = batches.front().stored_bytes();
   const size_t most = gathering->piece_bytes > 0 ? gathering->piece_bytes : whole.size();
   const absl::string_view bytes = whole.substr(ready->sent, most);
   gathering->piece = BatchPiece{partition, ready->sent, whole.size(), std::string(bytes)};

@@ -30,6 +30,7 @@ std::optional<uint64_t> Fetches::OpenLoose(const FetchBatch& batch, PeerReply re
   LooseFetch& fetch = loose_[id];
   fetch.reply = std::move(reply);
   fetch.caller = caller;
+  fetch.accepts_compressed = batch.accepts_compressed;
   // If nothing is left, the request still brings one batch.
   fetch.bytes = std::min({batch.max_bytes, context_.config.fetch_bytes_max,
                           context_.config.loose_fetch_bytes_max - use.bytes});
@@ -77,6 +78,7 @@ void Fetches::AnswerLoose(uint64_t id, FetchAnswerEntry entry) {
   fetch.waiting.erase(entry.partition);
   if (fetch.reading == entry.partition) fetch.reading.reset();
   fetch.has_records = fetch.has_records || !entry.batches.empty();
+  if (!fetch.accepts_compressed) KeepPlain(&entry.batches);
   size_t bytes = 0;
   for (const RecordBatch& batch : entry.batches) bytes += batch.size();
   fetch.bytes_left -= std::min(fetch.bytes_left, bytes);

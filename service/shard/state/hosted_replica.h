@@ -97,6 +97,8 @@ struct HostedReplica {
   std::optional<ElectionState> refill_with;
   // From the last PolicyCall. A CompactCall raises the second.
   CleanupPolicy policy;
+  // False from a start of the process until the first PolicyCall.
+  bool knows_policy = false;
   Offset fold_below;
   // From the last PlanCall.
   std::optional<raft::VoterPlan> plan;

@@ -28,7 +28,7 @@ void LogCache::Append(PartitionId partition, const RecordBatch& batch) {
   Tail& tail = entry.second;
   if (!tail.batches.empty()) CHECK_EQ(tail.batches.back().batch.next_offset(), batch.base_offset());
   tail.batches.push_back(Cached{batch, ++arrivals_});
-  bytes_ += batch.size() + kBatchOverhead;
+  bytes_ += batch.memory_size() + kBatchOverhead;
   Note(&entry);
   Evict();
 }
@@ -51,7 +51,7 @@ bool LogCache::TruncateTo(PartitionId partition, Offset end) {
   Tail& tail = found->second;
   if (!HasBorder(partition, end).value_or(true)) return false;
   while (!tail.batches.empty() && tail.batches.back().batch.base_offset() >= end) {
-    bytes_ -= tail.batches.back().batch.size() + kBatchOverhead;
+    bytes_ -= tail.batches.back().batch.memory_size() + kBatchOverhead;
     tail.batches.pop_back();
   }
   tail.durable_end = std::min(tail.durable_end, end);
@@ -75,7 +75,7 @@ void LogCache::Drop(PartitionId partition) {
 void LogCache::Evict() {
   while (bytes_ > bytes_max_ && !evictable_.empty()) {
     auto& entry = *tails_.find(evictable_.begin()->second);
-    bytes_ -= entry.second.batches.front().batch.size() + kBatchOverhead;
+    bytes_ -= entry.second.batches.front().batch.memory_size() + kBatchOverhead;
     entry.second.batches.pop_front();
     Note(&entry);
   }

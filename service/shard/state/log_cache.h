@@ -1,6 +1,7 @@
 // LogCache: the newest batches of each partition of a shard. It serves the followers and readers
-// that keep up, so that they need no reads from the disk. All partitions share one limit in bytes.
-// Batches that are not synced yet exist nowhere else, so they are never evicted.
+// that keep up, so that they need no reads from the disk. All partitions share one limit in bytes,
+// which counts both forms of a compressed batch. Batches that are not synced yet exist nowhere
+// else, so they are never evicted.
 //
 // Guarantees:
 //   1. the batches of a partition follow one another without a gap, and the last one ends at its

@@ -5,6 +5,7 @@
 #include "service/base/check.h"
 #include "service/base/format_level.h"
 #include "service/base/log/control_record.h"
+#include "service/base/plant.h"
 
 namespace quorum::shard {
 namespace {
@@ -16,6 +17,17 @@ Offset FinalEnd(const HostedReplica& hosted) {
 
 }  // namespace
 
+// Snapshots are plain, so the compaction of a compressed log would grow a disk that may be full.
+bool LogKeeper::MayCompress(const HostedReplica& hosted, const RecordBatch& batch) const {
+  const bool may_be_compacted = hosted.id == kMetadataPartition || !hosted.knows_policy ||
+                                hosted.policy.kind == CleanupPolicy::Kind::kCompact;
+  return context_.config.compresses_batches && !batch.control() &&
+         batch.size() >= context_.config.compressed_bytes_min &&
+         (!may_be_compacted || Planted(Plant::kCompactedTopicIsCompressed)) &&
+         (writer_.Allows(Feature::kCompressedBatches) ||
+          Planted(Plant::kLeaderCompressesBelowLevel));
+}
+
 // No timestamp of a batch is lower than that of the batch before it. Records may carry any time. So
 // only the base timestamp, which comes from the leaders' clocks, lets producers expire.
 template <typename Effect>
@@ -24,7 +36,8 @@ void LogKeeper::AddHere(HostedReplica& hosted, const Effect& effect, int64_t tim
   draft->base_timestamp_ms = std::max(hosted.log.derived.producers().timestamp_ms(), time_ms);
   draft->max_timestamp_ms =
       std::max({draft->max_timestamp_ms, hosted.log.last_timestamp_ms, draft->base_timestamp_ms});
-  const RecordBatch batch = RecordBatch::Seal(hosted.id, effect.base_offset, effect.epoch, *draft);
+  RecordBatch batch = RecordBatch::Seal(hosted.id, effect.base_offset, effect.epoch, *draft);
+  if (MayCompress(hosted, batch)) batch = batch.Compressed();
   Add(hosted, batch);
   writer_.CountAppended(batch.size());
   if (effect.starts_epoch) {
@@ -117,6 +130,9 @@ void LogKeeper::Add(HostedReplica& hosted, const RecordBatch& batch) {
   const absl::StatusOr<BatchHeader> header = HeaderOf(batch);
   CHECK(header.ok()) << header.status();
   if (header->point != nullptr) writer_.RaiseFormatLevel(LevelOf(Feature::kPoints));
+  if (batch.is_compressed() && !Planted(Plant::kCompressedBatchKeepsLevel)) {
+    writer_.RaiseFormatLevel(LevelOf(Feature::kCompressedBatches));
+  }
   for (const auto& [offset, binding] : header->bindings) {
     if (binding.instance.has_value()) writer_.RaiseFormatLevel(LevelOf(Feature::kLead));
   }

@@ -73,6 +73,7 @@ class LogKeeper {
   MonoTime next_deadline() const { return bound_deadlines_.next(); }
 
  private:
+  bool MayCompress(const HostedReplica& hosted, const RecordBatch& batch) const;
   void Add(HostedReplica& hosted, const RecordBatch& batch);
   template <typename Effect>
   void AddHere(HostedReplica& hosted, const Effect& effect, int64_t time_ms, BatchDraft* draft);

@@ -91,7 +91,8 @@ std::vector<EncodedTopic> EncodeTopics(const FetchAnswer& answer) {
     }
     EncodedEntry encoded{&entry, HeadOf(entry).SerializeAsString(), 0};
     encoded.size = encoded.head.size();
-    for (const RecordBatch& batch : entry.batches) encoded.size += DelimitedSize(batch.size());
+    for (const RecordBatch& batch : entry.batches)
+      encoded.size += DelimitedSize(batch.stored_bytes().size());
     topics.back().size += DelimitedSize(encoded.size);
     topics.back().entries.push_back(std::move(encoded));
   }
@@ -242,8 +243,8 @@ grpc::ByteBuffer EncodeFetchAnswer(const shard::PeerIdentity& responder, const F
       rope.AddPrefix(kTopicPartitions, encoded.size);
       rope.AddBytes(encoded.head);
       for (const RecordBatch& batch : encoded.entry->batches) {
-        rope.AddPrefix(kPartitionRecords, batch.size());
-        rope.AddBatch(batch);
+        rope.AddPrefix(kPartitionRecords, batch.stored_bytes().size());
+        rope.AddBatch(batch, batch.stored_bytes());
       }
     }
   }

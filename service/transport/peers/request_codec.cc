@@ -288,6 +288,7 @@ v1::FetchRequest EncodeFetch(const shard::Envelope& envelope, const shard::Fetch
       ToInt32(std::chrono::duration_cast<std::chrono::milliseconds>(batch.max_wait).count()));
   message.set_max_bytes(
       static_cast<int32_t>(std::min<size_t>(batch.max_bytes, std::numeric_limits<int32_t>::max())));
+  message.set_accepts_compressed(batch.accepts_compressed);
   if (batch.session.has_value()) {
     v1::FetchRequest::Session* session = message.mutable_session();
     session->set_session_id(batch.session->session_id);
@@ -385,6 +386,7 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::FetchRequest& message,
   ABSL_ASSIGN_OR_RETURN(batch.fetcher, DecodeFetcher(message));
   batch.max_wait = std::chrono::milliseconds(message.max_wait_ms());
   batch.max_bytes = static_cast<size_t>(message.max_bytes());
+  batch.accepts_compressed = message.accepts_compressed();
   absl::Status status = DecodeEntries(
       message, [&batch](PartitionId id, const v1::FetchRequest::Partition& partition) {
         ABSL_ASSIGN_OR_RETURN(shard::FetchEntry entry, DecodeFetchEntry(id, partition));

@@ -86,7 +86,7 @@ struct ShardCluster::Node : public PeerTransport, public ShardObserver, public C
   // How long the answer takes on the line to this node.
   Duration Carry(const LaneResponse& response) {
     if (bytes_per_second == 0) return Duration::zero();
-    const uint64_t bytes = 300 + CarriedBytes(response);
+    const uint64_t bytes = 300 + BytesOnLink(response);
     carried += bytes;
     line_free_at = std::max(line_free_at, Now()) + Duration(std::chrono::seconds(1)) *
                                                        static_cast<int64_t>(bytes) /

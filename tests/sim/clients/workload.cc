@@ -106,6 +106,10 @@ class WaitingReaders : public std::enable_shared_from_this<WaitingReaders> {
     const auto* answer = std::get_if<shard::FetchAnswer>(&response.body);
     const bool served = answer != nullptr && !answer->entries.empty() &&
                         answer->entries[0].header.error == raft::RaftError::kNone;
+    if (served && !answer->entries[0].batches.empty() &&
+        answer->entries[0].batches[0].is_compressed()) {
+      world_.failure.Report("compression", "an anonymous reader gets a compressed batch");
+    }
     AskAfter(served ? world_.options.round_cost : world_.options.raft.fetch_max_wait / 8, reader);
   }
 

@@ -107,11 +107,15 @@ void SnapshotOracle::OnSubmit(const ReplicaKey& key, const storage::WriteSet& se
                               uint32_t committed_level) {
   uint32_t& stored = levels_[key];
   const size_t before = writes_.size();
+  bool compresses = false;
   for (const storage::Write& write : set.writes) {
     if (const auto* put = std::get_if<storage::PutFormatLevel>(&write)) stored = put->level;
+    const auto* append = std::get_if<storage::AppendBatch>(&write);
+    compresses = compresses || (append != nullptr && append->batch.is_compressed());
     if (NeedsPoints(write)) writes_.push_back(write);
   }
-  if (stored > committed_level || (writes_.size() > before && stored < kLevelOfPoints)) {
+  if (stored > committed_level || (writes_.size() > before && stored < kLevelOfPoints) ||
+      (compresses && stored < kLevelOfCompressedBatches)) {
     failure_.Report("format level", ToText(key),
                     " writes what an older program cannot read; stored is level ", stored,
                     ", committed is ", committed_level);

@@ -141,7 +141,7 @@ Duration SimNetwork::Carry(NodeId to, const Answer& answer) {
   WorldTime& free_at = line_free_at_.try_emplace(to, queue_.now()).first->second;
   free_at =
       std::max(free_at, queue_.now()) + Duration(std::chrono::seconds(1)) *
-                                            static_cast<int64_t>(shard::CarriedBytes(*response)) /
+                                            static_cast<int64_t>(shard::BytesOnLink(*response)) /
                                             static_cast<int64_t>(options_.bytes_per_second);
   return free_at - queue_.now();
 }

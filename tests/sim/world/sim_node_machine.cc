@@ -104,6 +104,25 @@ void SimNode::CountRecords(const storage::WriteSet& set) {
   WatchDisk();
 }
 
+namespace {
+
+// Control batches, the metadata log and compacted topics stay plain.
+void CheckCompression(const storage::WriteSet& set, World* world) {
+  for (const storage::Write& write : set.writes) {
+    const auto* append = std::get_if<storage::AppendBatch>(&write);
+    if (append == nullptr || !append->batch.is_compressed()) continue;
+    world->statistics.Add(Counter::kCompressedBatches);
+    const controller::Topic* topic = world->catalog.catalog().FindTopic(append->partition.topic);
+    if (append->batch.control() || append->partition == kMetadataPartition ||
+        (topic != nullptr && topic->policy.kind == CleanupPolicy::Kind::kCompact)) {
+      world->failure.Report("compression", ToText(append->partition), " has a compressed batch at ",
+                            append->batch.base_offset().value());
+    }
+  }
+}
+
+}  // namespace
+
 void SimNode::Submit(storage::WriteSet set, std::function<void()> on_durable) {
   CountRecords(set);
   storage::WriteSet watched;
@@ -113,6 +132,7 @@ void SimNode::Submit(storage::WriteSet set, std::function<void()> on_durable) {
     world_.oracle.OnSubmit(process(), watched);
     world_.voters.OnSubmit(watched);
     world_.snapshots.OnSubmit(key_, watched, world_.catalog.AllowedLevel());
+    CheckCompression(watched, &world_);
   }
   disk_.Submit(std::move(set), [this, watched, on_durable = std::move(on_durable)] {
     world_.oracle.OnSynced(process(), watched);

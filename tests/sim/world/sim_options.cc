@@ -529,6 +529,11 @@ SimOptions DrawOptions(uint64_t seed) {
   } else if (seed >= kFirstMemberSeed) {
     DrawMembers(Prng(seed).Fork("members"), &options);
   }
+  // No pinned seed has these remainders, and the lowest seeds find rare planted bugs.
+  if (seed % kFirstMemberSeed > 1'000 &&
+      (seed % 10 == 1 || seed % 10 == 7 || seed % 20 == 0 || seed % 20 == 4)) {
+    options.compressed_bytes_min = Prng(seed).Fork("compression").Chance(700'000) ? 1 : 200;
+  }
   if (Prng silence = Prng(seed).Fork("silence 7700");
       seed >= kFirstSilenceSeed && silence.Chance(500'000)) {
     options.raft.silence_timeout = options.raft.fetch_timeout * silence.Between(3, 6) / 8;

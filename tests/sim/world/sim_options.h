@@ -14,6 +14,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "service/base/peer_windows.h"
@@ -296,6 +297,8 @@ struct LeadOptions {
 
 struct SimOptions {
   uint64_t seed = 0;
+  // The size from which leaders compress; absent if they do not.
+  std::optional<size_t> compressed_bytes_min;
   // The nodes that found the cluster. They are the first voters of `__metadata`.
   int voter_nodes = 3;
   // The nodes that join the cluster.

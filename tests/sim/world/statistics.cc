@@ -104,6 +104,7 @@ constexpr CounterName kNames[] = {
     {"gets checked"},
     {"reads of keys checked", kOptional},
     {"txns checked", kOptional},
+    {"compressed batches stored", kOptional},
     {"writes of owners", kOptional},
     {"writes of replaced owners", kOptional},
     {"failed conditions checked", kOptional},

@@ -77,6 +77,7 @@ enum class Counter : size_t {
   kGetsChecked,
   kKeyReadsChecked,
   kTxnsChecked,
+  kCompressedBatches,
   kWritesOfOwners,
   kWritesOfReplacedOwners,
   kFailedConditionsChecked,

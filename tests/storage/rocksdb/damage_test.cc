@@ -57,7 +57,12 @@ class DamageTest : public ::testing::Test {
     WriteAndWait(store.get(), BirthSet(kOtherPartition));
     for (int i = 0; i < 5; ++i) {
       WriteAndWait(store.get(), AppendSet(kPartition, 2 * i, 1, i == 0, 2, i == 2 ? 3000 : 20));
-      WriteAndWait(store.get(), AppendSet(kOtherPartition, i, 1, i == 0, 1, 2000));
+      WriteSet other = AppendSet(kOtherPartition, i, 1, i == 0, 1, 2000);
+      for (Write& write : other.writes) {
+        auto* append = std::get_if<AppendBatch>(&write);
+        if (append != nullptr && i == 1) append->batch = append->batch.Compressed();
+      }
+      WriteAndWait(store.get(), other);
     }
     WriteSet set;
     set.writes.push_back(PutVoters{kPartition, Offset(0), ThreeVoters()});

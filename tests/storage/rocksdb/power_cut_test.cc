@@ -191,6 +191,7 @@ class PowerCutRun {
   void Append(RocksStore* store, Crash* running) {
     const auto offset = static_cast<int64_t>(batches_.size());
     batches_.push_back(BatchOfValue(offset, DrawValue(running->directory)));
+    if (offset % 3 == 2) batches_.back() = batches_.back().Compressed();
     WriteSet set{{AppendBatch{kPartition, batches_.back()}}};
     if (offset == 0) set.writes.push_back(PutLeaderEpoch{kPartition, Epoch(1), Offset(0)});
     WriteAndWait(store, std::move(set));

@@ -448,5 +448,35 @@ TEST_F(RocksStoreTest, AFullReadQueueAnswersAtOnce) {
   EXPECT_EQ(answered, LogReaderThreads::kQueueMax + 5) << "Closing answers what is queued.";
 }
 
+TEST_F(RocksStoreTest, AShardThatLagsDoesNotLowerTheFormatLevel) {
+  {
+    const auto store = OpenOrDie(options_);
+    for (const uint32_t level : {7u, 6u}) {
+      WriteSet set;
+      set.writes.emplace_back(PutFormatLevel{level});
+      WriteAndWait(store.get(), set);
+    }
+  }
+  EXPECT_EQ(OpenOrDie(options_)->recovered().format_level, 7u);
+}
+
+TEST_F(RocksStoreTest, EachBatchComesBackInTheFormThatWasStored) {
+  const RecordBatch plain = MakeBatch(kPartition, 0, 1, 1, 100'000);
+  const RecordBatch compressed = MakeBatch(kPartition, 1, 1, 1, 100'000).Compressed();
+  {
+    const auto store = OpenOrDie(options_);
+    WriteLog(store.get(), 1, 100'000);
+    WriteSet set;
+    set.writes.emplace_back(AppendBatch{kPartition, compressed});
+    WriteAndWait(store.get(), set);
+  }
+  const auto store = OpenOrDie(options_);
+  const ReadResult read = ReadAndWait(store.get(), kPartition, Offset(0), Offset(2));
+  ASSERT_TRUE(read.ok()) << read.status();
+  EXPECT_EQ(read->at(0).stored_bytes(), plain.bytes());
+  EXPECT_EQ(read->at(1).bytes(), compressed.bytes());
+  EXPECT_LT(read->at(1).stored_bytes().size(), 1'000u);
+}
+
 }  // namespace
 }  // namespace quorum::storage

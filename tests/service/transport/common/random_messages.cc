@@ -104,6 +104,7 @@ shard::FetchBatch RandomFetch(Prng* prng) {
   }
   batch.max_wait = std::chrono::milliseconds(prng->Below(10'000));
   batch.max_bytes = prng->Below(10'000'000);
+  batch.accepts_compressed = prng->Chance(500'000);
   for (uint64_t i = prng->Below(6); i > 0; --i) {
     batch.entries.push_back(RandomFetchEntry(prng, RandomPartition(prng)));
   }
@@ -161,7 +162,7 @@ std::ostream& operator<<(std::ostream& out, const raft::ResponseHeader& header) 
 
 void PrintFetch(const shard::FetchBatch& batch, std::ostream& out) {
   out << "fetch " << batch.fetcher.index() << " " << batch.max_wait.count() << " "
-      << batch.max_bytes;
+      << batch.max_bytes << " " << batch.accepts_compressed;
   if (batch.session.has_value()) {
     out << " session " << batch.session->session_id << " " << batch.session->request_number << " "
         << batch.session->newest_answer_seen << " " << batch.session->lane_count << " "

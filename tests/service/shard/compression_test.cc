@@ -1,0 +1,222 @@
+// Which batches a leader compresses, and which form each fetcher gets.
+
+#include <gtest/gtest.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "service/base/check.h"
+#include "service/base/format_level.h"
+#include "service/base/log/record_codec.h"
+#include "service/base/plant_testing.h"
+#include "service/base/prng.h"
+#include "tests/service/shard/shard_cluster.h"
+#include "tests/service/shard/shard_fixtures.h"
+#include "tests/service/shard/shard_harness.h"
+
+namespace quorum::shard {
+namespace {
+
+BatchDraft DraftOfValue(std::string value) {
+  RecordsBuilder builder;
+  builder.Add({"key", std::move(value), {}, std::nullopt});
+  return builder.Finish(1'000);
+}
+
+BatchDraft Zeros(size_t bytes) { return DraftOfValue(std::string(bytes, '\0')); }
+
+BatchDraft Noise(size_t bytes, Prng& prng) {
+  std::string value(bytes, '\0');
+  for (char& byte : value) byte = static_cast<char>(prng.Next());
+  return DraftOfValue(std::move(value));
+}
+
+class CompressingLeader : public ShardHarness {
+ public:
+  explicit CompressingLeader(ShardConfig config = OneLane(), uint32_t level = kFormatLevelMax)
+      : ShardHarness(1, std::move(config)) {
+    Call(CatalogViewCall{level, kNever});
+    Lead(Id(10), VotersOf(3));
+  }
+
+  // Appends the draft, and returns its batch as this Fetch gets it.
+  RecordBatch AppendAndFetch(BatchDraft draft, FetchBatch fetch) {
+    fetch.entries = {FetchAt(Id(10), 1, Replica(Id(10)).log().end().value(), 1)};
+    fetch.max_bytes = 1 << 20;
+    (void)Append(Id(10), std::move(draft));
+    Sync();
+    const auto response = Request(2, std::move(fetch));
+    Read();
+    return FetchedOf(response->value(), Id(10))->batches.at(0);
+  }
+
+  bool Compresses(BatchDraft draft) {
+    FetchBatch fetch;
+    fetch.accepts_compressed = true;
+    return AppendAndFetch(std::move(draft), fetch).is_compressed();
+  }
+};
+
+TEST(CompressionTest, ALeaderCompressesOnlyLargeBatchesAtLevelSevenUnlessThatIsOff) {
+  EXPECT_TRUE(CompressingLeader().Compresses(Zeros(2'048)));
+  EXPECT_FALSE(CompressingLeader().Compresses(Zeros(1'900)));
+  EXPECT_FALSE(CompressingLeader(ShardHarness::OneLane(), 6).Compresses(Zeros(2'048)));
+  ShardConfig off = ShardHarness::OneLane();
+  off.compresses_batches = false;
+  EXPECT_FALSE(CompressingLeader(off).Compresses(Zeros(2'048)));
+}
+
+TEST(CompressionTest, ACompactedTopicStaysPlain) {
+  CompressingLeader leader;
+  PolicyCall call;
+  call.partition = Id(10);
+  call.policy.kind = CleanupPolicy::Kind::kCompact;
+  leader.Call(call);
+  EXPECT_FALSE(leader.Compresses(Zeros(5'000)));
+}
+
+TEST(CompressionTest, AFetchGetsTheCompressedFormOnlyIfItAsks) {
+  for (const size_t cache_bytes : {size_t{0}, size_t{1} << 20}) {
+    ShardConfig config = ShardHarness::OneLane();
+    config.cache_bytes_max = cache_bytes;
+    CompressingLeader leader(config);
+    uint64_t sessions = 10;
+    for (const bool asks : {false, true}) {
+      FetchBatch anonymous;
+      anonymous.fetcher = AsAnybody{};
+      FetchBatch in_session;
+      in_session.session = SessionRequestPlace{++sessions, 1, 0, 1};
+      in_session.max_wait = Ms(500);
+      for (FetchBatch fetch : {anonymous, in_session}) {
+        fetch.accepts_compressed = asks;
+        EXPECT_EQ(leader.AppendAndFetch(Zeros(5'000), fetch).is_compressed(), asks);
+      }
+    }
+  }
+}
+
+TEST(CompressionTest, TheCacheCountsBothForms) {
+  ShardConfig off = ShardHarness::OneLane();
+  off.compresses_batches = false;
+  CompressingLeader plain(off);
+  CompressingLeader both;
+  FetchBatch fetch;
+  fetch.accepts_compressed = true;
+  (void)plain.AppendAndFetch(Zeros(5'000), fetch);
+  const RecordBatch batch = both.AppendAndFetch(Zeros(5'000), fetch);
+  EXPECT_EQ(both.shard().cached_bytes(),
+            plain.shard().cached_bytes() + batch.stored_bytes().size());
+}
+
+TEST(CompressionTest, ARoundTakesALimitedSizeOfAppendsAndAtLeastOne) {
+  ShardConfig config = ShardHarness::OneLane();
+  config.round_append_bytes_max = 10'000;
+  CompressingLeader leader(config);
+  for (const size_t bytes : {4'000u, 4'000u, 4'000u, 20'000u, 100u}) {
+    AppendCall call;
+    call.partition = Id(10);
+    call.draft = Zeros(bytes);
+    call.done = [](const AppendResult&) {};
+    ASSERT_TRUE(leader.shard().Post(std::move(call)));
+  }
+  for (const int64_t appended : {2, 1, 1, 1}) {
+    const Offset before = leader.Replica(Id(10)).log().end();
+    (void)leader.shard().RunOnce();
+    EXPECT_EQ(leader.Replica(Id(10)).log().end() - before, appended);
+  }
+}
+
+// Node 1 leads, and only it knows of level 7.
+class CompressedLine {
+ public:
+  CompressedLine() {
+    CHECK(cluster.shard(1).Post(CatalogViewCall{kFormatLevelMax, kNever}));
+    cluster.Birth(kId, 0);
+    cluster.Advance(Ms(3'000));
+  }
+
+  void Append(BatchDraft draft) {
+    std::optional<AppendResult::Outcome> outcome;
+    AppendCall call;
+    call.partition = kId;
+    call.draft = std::move(draft);
+    call.done = [&outcome](const AppendResult& result) { outcome = result.outcome; };
+    CHECK(cluster.shard(1).Post(std::move(call)));
+    while (!outcome.has_value()) cluster.Advance(Ms(5));
+    CHECK(outcome == AppendResult::Outcome::kCommitted);
+  }
+
+  void AwaitNodeThree() {
+    const MonoTime until = cluster.now() + Ms(600'000);
+    while (cluster.Replica(3, kId).log().end() < cluster.Replica(1, kId).log().end()) {
+      CHECK(cluster.now() < until);
+      cluster.Advance(Ms(20));
+    }
+  }
+
+  static constexpr PartitionId kId{TopicId(10), 0};
+  ShardCluster cluster;
+};
+
+TEST(CompressionTest, AFollowerRaisesItsLevelWithItsFirstCompressedBatch) {
+  for (const bool planted : {false, true}) {
+    plants::SetPlant(planted ? Plant::kCompressedBatchKeepsLevel : Plant::kNone);
+    CompressedLine line;
+    line.Append(Zeros(5'000));
+    line.cluster.Advance(Ms(100));
+    line.cluster.Restart(3);
+    EXPECT_EQ(line.cluster.recovered(3).format_level == kLevelOfCompressedBatches, !planted);
+  }
+  plants::SetPlant(Plant::kNone);
+}
+
+TEST(CompressionTest, TheCompressedFormIsCutIntoPiecesAndADamagedOneIsLoadedAgain) {
+  CompressedLine line;
+  line.cluster.Kill(3);
+  Prng prng(1);
+  std::string value(3'000'000, '\0');
+  for (size_t i = 0; i < 300'000; ++i) value[i] = static_cast<char>(prng.Next());
+  line.Append(DraftOfValue(value));
+  int pieces = 0;
+  line.cluster.SetTap([&pieces](const LaneRequest&, LaneResponse* response) {
+    auto* answer = std::get_if<FetchAnswer>(&response->body);
+    if (answer != nullptr && answer->piece.has_value() && ++pieces == 2)
+      answer->piece->bytes[0] ^= 1;
+    return true;
+  });
+  line.cluster.LimitLine(3, 125'000);
+  line.cluster.Restart(3);
+  line.AwaitNodeThree();
+  EXPECT_GT(line.cluster.Carried(3), 600'000u);
+  EXPECT_LT(line.cluster.Carried(3), 700'000u);
+  EXPECT_FALSE(line.cluster.Replica(3, line.kId).quarantine().has_value());
+}
+
+// Returns the bytes that a line of 1 Mbit/s carries for 2 MB of random values behind 20 MB of
+// zeros.
+uint64_t CarriedAfterZeros() {
+  CompressedLine line;
+  line.cluster.Kill(3);
+  Prng prng(1);
+  for (int i = 0; i < 400; ++i) line.Append(Zeros(50'000));
+  for (int i = 0; i < 40; ++i) line.Append(Noise(50'000, prng));
+  line.cluster.LimitLine(3, 125'000);
+  line.cluster.Restart(3);
+  line.AwaitNodeThree();
+  return line.cluster.Carried(3);
+}
+
+TEST(CompressionTest, NoAnswerIsLostWhenTheValuesOnAThinLineTurnFromZerosToRandom) {
+  EXPECT_LT(CarriedAfterZeros(), 2'300'000u);
+  plants::SetPlant(Plant::kLinkIsMeasuredInPlainBytes);
+  EXPECT_GT(CarriedAfterZeros(), 2'300'000u);
+  plants::SetPlant(Plant::kNone);
+}
+
+}  // namespace
+}  // namespace quorum::shard
