@@ -155,7 +155,7 @@ std::optional<Judgement> RefuseFeature(const Facts& facts, Feature feature, cons
       ControllerError::kLevelTooLow,
       absl::StrCat(what, " need format level ", LevelOf(feature), ", and the cluster has level ",
                    facts.catalog.format_level(),
-                   "; start all nodes with this version, then run 'quorumctl cluster upgrade'"));
+                   "; start all nodes with this version, then run: quorumctl cluster upgrade"));
 }
 
 std::string ExplainUnsupportedLevel(ClusterLevel cluster, uint32_t supported) {

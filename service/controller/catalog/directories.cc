@@ -128,8 +128,8 @@ Judgement AllocateNodeId(const Facts& facts, const DirectoryId& id) {
     return Refuse(ControllerError::kInvalidRequest,
                   absl::StrCat("the cluster generates node ids only from format level ",
                                LevelOf(Feature::kGeneratedNodeIds),
-                               " on; run `quorumctl cluster upgrade`, or format this directory "
-                               "with --node-id"));
+                               " on; format this directory with --node-id, or "
+                               "run: quorumctl cluster upgrade"));
   }
   const std::optional<NodeId> node = FindUnusedId(facts);
   if (!node.has_value()) {

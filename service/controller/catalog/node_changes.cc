@@ -96,8 +96,8 @@ std::optional<Judgement> RefuseInUse(const Facts& facts, const RemovalRequest& r
     Judgement judgement =
         Refuse(ControllerError::kNodeInUse,
                absl::StrCat("node ", node, live ? " is alive and" : "", " has ", replicas,
-                            " replicas; run 'quorumctl node drain ", node, " --wait' first",
-                            live ? "" : ", or add --lost if its disk is gone"));
+                            " replicas; ", live ? "" : "add --lost if its disk is gone, or else ",
+                            "first run: quorumctl node drain ", node, " --wait"));
     judgement.result.replicas_left = replicas;
     return judgement;
   }

@@ -95,7 +95,7 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
     if (status.code() == static_cast<int>(grpc::StatusCode::UNIMPLEMENTED)) {
       return FailEntry(CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
                                  "the leader runs a version that cannot trim: update all nodes, "
-                                 "and run `quorumctl cluster upgrade`"));
+                                 "and run: quorumctl cluster upgrade"));
     }
     PartitionChange::OnForwarded(status, theirs);
   }

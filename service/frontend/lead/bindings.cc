@@ -34,8 +34,8 @@ constexpr Duration kBindingHopMax = std::chrono::seconds(10);
 CallError LevelBelowLead() {
   return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
                    absl::StrCat("Lead needs format level ", LevelOf(Feature::kLead),
-                                "; start all nodes with this version, then run 'quorumctl cluster "
-                                "upgrade'"));
+                                "; start all nodes with this version, then "
+                                "run: quorumctl cluster upgrade"));
 }
 
 void EncodeBound(const BoundProducer& producer, v1::BoundProducer* message) {

@@ -80,7 +80,7 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
                     "the change may have been made: read it back");
     case ControllerError::kLevelTooLow:
       return Worded(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW, result,
-                    "the change needs a higher format level: run `quorumctl cluster upgrade`");
+                    "the change needs a higher format level; run: quorumctl cluster upgrade");
     case ControllerError::kUpgradeBlocked:
       return UpgradeBlocked(result);
       // In these cases, the controller's message names the partition or the node.
@@ -125,7 +125,7 @@ CallError OlderController(NodeId node) {
   return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
                    absl::StrCat("the controller, node ", node.value(),
                                 ", runs a version that does not support this change: update all "
-                                "nodes, and run `quorumctl cluster upgrade`"))
+                                "nodes, and run: quorumctl cluster upgrade"))
       .With("node_ids", node.value());
 }
 

@@ -28,7 +28,7 @@ std::optional<CallError> StartRefusalError(const shard::StartResult& result) {
     case shard::StartRefusal::kLevelTooLow:
       return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
                        "the format level of the cluster is too low: update all nodes, and "
-                       "run `quorumctl cluster upgrade`");
+                       "run: quorumctl cluster upgrade");
     case shard::StartRefusal::kAboveWatermark:
       return CallError(v1::ERROR_REASON_OFFSET_OUT_OF_RANGE,
                        absl::StrCat("the offset is not committed: name one up to ", end))

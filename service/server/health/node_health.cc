@@ -32,8 +32,8 @@ std::string JudgeStop(const HealthInputs& inputs) {
     return absl::StrCat("the snapshot of ", lost.topic, ":", lost.index,
                         " is lost, so this process may hold the last copy of its keys; unless a "
                         "peer replaces it, save them with `quorumctl list ",
-                        lost.topic,
-                        " -o json`, then create the topic again and use `quorumctl import`");
+                        lost.topic[0] == '-' ? "-o json -- " + lost.topic : lost.topic + " -o json",
+                        "`, then create the topic again and use `quorumctl import`");
   }
   if (!inputs.margin.has_value()) return kMarginUnknown;
   if (inputs.margin->rests_on_this == 0) return "";

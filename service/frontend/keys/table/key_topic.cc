@@ -32,8 +32,8 @@ std::optional<CallError> CheckKeyTopic(const KeyTopic& topic, const AskedTopic& 
     return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
                      absl::StrCat(service, " needs format level ", LevelOf(asked.feature),
                                   ", and the cluster has level ", parts.catalog.FormatLevel(),
-                                  "; start all nodes with this version, then run 'quorumctl "
-                                  "cluster upgrade'"));
+                                  "; start all nodes with this version, then "
+                                  "run: quorumctl cluster upgrade"));
   }
   if (!HasLevel(parts, asked) && !topic.options.forwarded) return CatalogNotRead();
   if (topic.view == nullptr) return UnknownTopic(parts, asked.name);
