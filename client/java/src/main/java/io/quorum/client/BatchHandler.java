@@ -7,8 +7,9 @@ package io.quorum.client;
 @FunctionalInterface
 public interface BatchHandler {
   /**
-   * Processes a batch. Returning stores the position behind it, and nothing else does. {@link ConsumeOptions.Builder#storeInterval} may delay that. Each
-   * partition has a thread of its own, which the library never interrupts.
+   * Processes a batch. Returning stores the position behind it, and nothing else does. {@link
+   * ConsumeOptions.Builder#storeInterval} may delay that. Each partition has a thread of its own,
+   * which the library never interrupts.
    *
    * @throws Exception to get the records again after a pause of 0.1 s to 10 s. The batches then
    *     start at one record and double, so a bad record ends up failing alone. A stored batch

@@ -84,8 +84,8 @@ public final class ConsumeOptions {
 
     /**
      * Limits the records of a batch. The default is 1,000. A batch also ends at about 1 MiB, and
-     * never waits for more records. Batches begin with one record, and double while they take
-     * at most a third of the group's {@code lead.timeout.ms}. A slower batch halves the next.
+     * never waits for more records. Batches begin with one record, and double while they take at
+     * most a third of the group's {@code lead.timeout.ms}. A slower batch halves the next.
      *
      * <p>Each partition reads up to 3 MiB ahead, and all partitions of a member about 32 MiB. Each
      * may exceed its share by one message of about 1 MiB.
@@ -126,7 +126,8 @@ public final class ConsumeOptions {
      */
     public Builder storeInterval(Duration interval) {
       if (requireNonNull(interval, "storeInterval").isNegative()) {
-        throw new IllegalArgumentException("storeInterval must not be negative, but is " + interval);
+        throw new IllegalArgumentException(
+            "storeInterval must not be negative, but is " + interval);
       }
       storeInterval = interval;
       return this;

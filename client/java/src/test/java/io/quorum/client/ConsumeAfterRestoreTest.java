@@ -25,7 +25,9 @@ class ConsumeAfterRestoreTest {
     String message = failureAfter(read -> read.onError(StatusProto.toStatusException(lost)), false);
     String advice =
         "; to continue at the restored end, run: quorumctl put group:0 t"
-            + " '{\"topicId\":\"7\",\"offset\":\"1\"}' --if-value='" + STORED + "'";
+            + " '{\"topicId\":\"7\",\"offset\":\"1\"}' --if-value='"
+            + STORED
+            + "'";
     assertTrue(message.contains("is gone: RECORDS_LOST: ") && message.endsWith(advice), message);
   }
 
@@ -38,8 +40,8 @@ class ConsumeAfterRestoreTest {
     assertTrue(message.contains("above the end") && message.contains(advice), message);
   }
 
-  private static String failureAfter(Consumer<StreamObserver<ReadResponse>> answer, boolean asksForStart)
-      throws Exception {
+  private static String failureAfter(
+      Consumer<StreamObserver<ReadResponse>> answer, boolean asksForStart) throws Exception {
     var errors = new LinkedBlockingQueue<ShardFailedException>();
     var options = ConsumeOptions.builder().onError(errors::add).build();
     try (var node = new ScriptedNode();

@@ -25,7 +25,8 @@ final class AppendBuffer {
   private static final int HEADER_OVERHEAD = 100;
   private static final long UNHEARD_MS = 1000;
 
-  private record FailedSend(SendFuture future, TopicPartition place, QuorumException error, long at) {}
+  private record FailedSend(
+      SendFuture future, TopicPartition place, QuorumException error, long at) {}
 
   private final long capacity;
   private final ReentrantLock lock = new ReentrantLock();

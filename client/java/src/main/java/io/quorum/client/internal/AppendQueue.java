@@ -36,7 +36,10 @@ final class AppendQueue {
   /** Whether there is a next batch, and it its first append is plain and in time. */
   boolean nextMayFollow() {
     Append next = appends.peek();
-    return next != null && next.condition == null && next.refusal == null && Time.now() <= next.lastSendAt;
+    return next != null
+        && next.condition == null
+        && next.refusal == null
+        && Time.now() <= next.lastSendAt;
   }
 
   /** An upper bound for the size of the next batch, which must exist. */
@@ -89,7 +92,8 @@ final class AppendQueue {
     while (!appends.isEmpty() && taken.size() < appendsMax) {
       Append next = appends.element();
       boolean alone = next.condition != null;
-      Failure refusal = next.refusal == null && now > next.lastSendAt ? timeout.get() : next.refusal;
+      Failure refusal =
+          next.refusal == null && now > next.lastSendAt ? timeout.get() : next.refusal;
       if (refusal != null && next.beforeFailure != null && !taken.isEmpty()) {
         // This failure will stop the writer, so the appends before it go first.
         break;

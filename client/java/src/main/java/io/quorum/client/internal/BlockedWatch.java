@@ -76,7 +76,9 @@ final class BlockedWatch {
       Log.write(Level.WARNING, text.formatted(topic, first.getKey(), others, first.getValue()));
     }
     // A grant that the log refuses reaches no member, so only the coordinator knows of it.
-    if (question == null && session.isJoined() && (!settled || (claims.isEmpty() && looks % 2 == 0))) {
+    if (question == null
+        && session.isJoined()
+        && (!settled || (claims.isEmpty() && looks % 2 == 0))) {
       askForOwners();
     }
   }

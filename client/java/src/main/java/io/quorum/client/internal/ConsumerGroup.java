@@ -23,7 +23,8 @@ record ConsumerGroup(ClientCore client, String input, String name) {
       throw unfit(
           "the input has cleanup.policy=snapshot, and a snapshot is no sequence of events; use a"
               + " tail");
-    } else if (policy.equals("compact") && topic.getConfigOrDefault("history.ms", "0").equals("0")) {
+    } else if (policy.equals("compact")
+        && topic.getConfigOrDefault("history.ms", "0").equals("0")) {
       throw unfit(
           "the input has cleanup.policy=compact without history.ms, and a snapshot is no sequence"
               + " of events; to keep the changes of a day, run: "

@@ -253,7 +253,8 @@ final class Cursor {
   private void reset(TailResponse.Reset reset, long epoch, Sink sink) {
     openBatch = NO_BATCH;
     restoredEnd = null;
-    resetHeld = start.getRestoredOffsets() && reset.getKind() == SnapshotKind.SNAPSHOT_KIND_RESTORED;
+    resetHeld =
+        start.getRestoredOffsets() && reset.getKind() == SnapshotKind.SNAPSHOT_KIND_RESTORED;
     long offset = reset.hasSnapshot() ? reset.getSnapshot().getEndOffset() : reset.getStartOffset();
     if (reset.hasSnapshot()) {
       snapshot = at(offset, epoch);

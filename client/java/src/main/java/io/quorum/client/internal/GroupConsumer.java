@@ -24,9 +24,9 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * One call of {@code consume}: a member of Lead on the group's topic, whose shards each run a {@link
- * PartitionConsumer}. Failover, fencing and the pause after a
- * failure are those of {@link GroupMember}. No method runs on the loop.
+ * One call of {@code consume}: a member of Lead on the group's topic, whose shards each run a
+ * {@link PartitionConsumer}. Failover, fencing and the pause after a failure are those of {@link
+ * GroupMember}. No method runs on the loop.
  */
 final class GroupConsumer {
   private static final long CHECK_INTERVAL_MS = 3000;
@@ -63,7 +63,9 @@ final class GroupConsumer {
     partitionsAtStart = shape.partitions();
     partitions = partitionsAtStart;
     ends = options.untilEnd() ? readEnds() : List.of();
-    feeds = new InputFeed.Shared(client, new TailMultiplexer(client.cluster, true), new AtomicInteger());
+    feeds =
+        new InputFeed.Shared(
+            client, new TailMultiplexer(client.cluster, true), new AtomicInteger());
     // Under one name, two inputs would split the group's partitions, and miss half of their own.
     var lead =
         LeadOptions.builder()
@@ -124,7 +126,8 @@ final class GroupConsumer {
       }
     } catch (QuorumException e) {
       boolean lasting =
-          e.reason().equals("INVALID_REQUEST") || PartitionConsumer.FAILURES_OF_TOPIC.contains(e.reason());
+          e.reason().equals("INVALID_REQUEST")
+              || PartitionConsumer.FAILURES_OF_TOPIC.contains(e.reason());
       // One look is not enough, because its node may lag.
       if (lasting && lastCheckFailed) {
         client.loop.execute(() -> member.fail(e));

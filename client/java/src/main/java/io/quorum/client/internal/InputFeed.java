@@ -278,7 +278,9 @@ final class InputFeed implements TailMultiplexer.Subscriber {
       onFailure(Failure.local(Status.Code.FAILED_PRECONDITION, "", text));
     } else if (event instanceof TailEvent.Reset reset && started) {
       onFailure(explain(reset));
-    } else if (event instanceof TailEvent.Reset reset && reset.snapshot() && onSnapshotSkipped != null) {
+    } else if (event instanceof TailEvent.Reset reset
+        && reset.snapshot()
+        && onSnapshotSkipped != null) {
       skipTo = position(reset.offset(), 0);
     }
   }

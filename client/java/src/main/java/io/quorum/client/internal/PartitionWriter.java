@@ -48,7 +48,8 @@ final class PartitionWriter implements Writer {
   public CompletableFuture<Committed> send(List<NewRecord> records) {
     var future = new SendFuture();
     try {
-      submit(records, null, false, append -> loop.callbacks().execute(() -> deliver(append, future)));
+      submit(
+          records, null, false, append -> loop.callbacks().execute(() -> deliver(append, future)));
     } catch (RefusedException e) {
       fail(future, e);
     }
@@ -86,7 +87,10 @@ final class PartitionWriter implements Writer {
   }
 
   private Append submit(
-      List<NewRecord> records, @Nullable Condition condition, boolean waits, Consumer<Append> onDecided) {
+      List<NewRecord> records,
+      @Nullable Condition condition,
+      boolean waits,
+      Consumer<Append> onDecided) {
     if (requireNonNull(records, "records").isEmpty()) {
       throw new IllegalArgumentException("records is empty; an append needs at least one");
     }
