@@ -21,16 +21,8 @@
 #include "grpc/health/v1/health.pb.h"
 #include "grpc/reflection/v1/reflection.pb.h"
 #include "grpc/reflection/v1alpha/reflection.pb.h"
-#include "quorum/v1/admin.pb.h"
-#include "quorum/v1/commit.pb.h"
-#include "quorum/v1/history.pb.h"
-#include "quorum/v1/key.pb.h"
-#include "quorum/v1/lead.pb.h"
+#include "quorum/v1/every_schema.h"
 #include "quorum/v1/log.pb.h"
-#include "quorum/v1/node.pb.h"
-#include "quorum/v1/observer.pb.h"
-#include "quorum/v1/turn.pb.h"
-#include "quorum/v1/voter.pb.h"
 #include "service/base/check.h"
 #include "service/base/wire.h"
 #include "service/frontend/keys/table/key_tokens.h"
@@ -285,15 +277,7 @@ void LinkSchemas() {
   (void)grpc::health::v1::HealthCheckRequest::descriptor();
   (void)grpc::reflection::v1::ServerReflectionRequest::descriptor();
   (void)grpc::reflection::v1alpha::ServerReflectionRequest::descriptor();
-  (void)v1::AwaitTurnRequest::descriptor();
-  (void)v1::CommitRequest::descriptor();
-  (void)v1::CreateTopicRequest::descriptor();
-  (void)v1::FetchRequest::descriptor();
-  (void)v1::HistoryRequest::descriptor();
-  (void)v1::LeadRequest::descriptor();
-  (void)v1::PutRequest::descriptor();
-  (void)v1::ReportPlansRequest::descriptor();
-  (void)v1::VoteRequest::descriptor();
+  (void)v1::SchemasWithServices();
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <set>
 
+#include "absl/strings/match.h"
 #include "service/base/check.h"
 
 namespace quorum::transport {
@@ -220,6 +221,12 @@ std::vector<std::string> ServiceNames() {
     names.insert(path.substr(1, path.rfind('/') - 1));
   }
   return std::vector<std::string>(names.begin(), names.end());
+}
+
+// A new service for nodes must be named here.
+bool IsForClients(absl::string_view service) {
+  return absl::StartsWith(service, "quorum.v1.") && service != "quorum.v1.VoterService" &&
+         service != "quorum.v1.ObserverService" && service != "quorum.v1.NodeService";
 }
 
 }  // namespace quorum::transport

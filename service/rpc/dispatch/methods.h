@@ -47,4 +47,7 @@ const Method& MethodAt(absl::string_view path);
 // Returns the full names of all services, in alphabetical order.
 std::vector<std::string> ServiceNames();
 
+// Whether the service is one of ours, and clients call it. The others are for nodes, or gRPC's own.
+bool IsForClients(absl::string_view service);
+
 }  // namespace quorum::transport

@@ -8,8 +8,10 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "service/rpc/dispatch/methods.h"
 
 namespace quorum::server {
 namespace {
@@ -157,16 +159,11 @@ bool NodeHealth::Update(const HealthInputs& inputs) {
   Say("readiness", ready_);
   Say("connected", connected_);
   Say("stoppable", stoppable_);
-  Say("quorum.v1.LogService", serves);
-  Say("quorum.v1.KeyService", serves);
-  Say("quorum.v1.CommitService", serves);
-  Say("quorum.v1.HistoryService", serves);
-  Say("quorum.v1.TurnService", serves);
-  Say("quorum.v1.LeadService", serves);
-  Say("quorum.v1.AdminService", serves);
-  Say("quorum.v1.VoterService", live_);
-  Say("quorum.v1.ObserverService", live_);
-  Say("quorum.v1.NodeService", live_);
+  static const auto* const services = new std::vector<std::string>(transport::ServiceNames());
+  for (const std::string& service : *services) {
+    if (!absl::StartsWith(service, "grpc."))
+      Say(service, transport::IsForClients(service) ? serves : live_.load());
+  }
   serves_ = serves;
   return became_ready;
 }

@@ -111,13 +111,7 @@ bool SetEntryError(const CallError& error, Message* entry) {
 MethodRules::MethodRules(const Method& method)
     : method_(method),
       declared_(DeclarationOf(method)),
-      is_for_clients_(absl::StartsWith(name(), "quorum.v1.LogService/") ||
-                      absl::StartsWith(name(), "quorum.v1.KeyService/") ||
-                      absl::StartsWith(name(), "quorum.v1.CommitService/") ||
-                      absl::StartsWith(name(), "quorum.v1.HistoryService/") ||
-                      absl::StartsWith(name(), "quorum.v1.TurnService/") ||
-                      absl::StartsWith(name(), "quorum.v1.LeadService/") ||
-                      absl::StartsWith(name(), "quorum.v1.AdminService/")) {
+      is_for_clients_(IsForClients(declared_.service()->full_name())) {
   const Descriptor& request = *declared_.input_type();
   topics_ = ResolvePaths(request, rights().topics);
   for (Path& path : ResolvePaths(request, rights().raised_by)) raised_by_ = std::move(path);

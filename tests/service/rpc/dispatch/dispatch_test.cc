@@ -21,14 +21,9 @@
 #include "grpc/reflection/v1/reflection.pb.h"
 #include "grpc/reflection/v1alpha/reflection.pb.h"
 #include "quorum/v1/admin.pb.h"
-#include "quorum/v1/commit.pb.h"
-#include "quorum/v1/history.pb.h"
-#include "quorum/v1/key.pb.h"
-#include "quorum/v1/lead.pb.h"
+#include "quorum/v1/every_schema.h"
 #include "quorum/v1/log.pb.h"
-#include "quorum/v1/node.pb.h"
 #include "quorum/v1/observer.pb.h"
-#include "quorum/v1/turn.pb.h"
 #include "quorum/v1/voter.pb.h"
 #include "service/rpc/dispatch/methods.h"
 #include "service/rpc/dispatch/parsed_size.h"
@@ -46,17 +41,14 @@ constexpr size_t kLeastMemory = size_t{64} << 20;
 
 std::vector<const MethodDescriptor*> DeclaredMethods() {
   std::vector<const MethodDescriptor*> methods;
-  for (const Descriptor* message :
-       {v1::AppendRequest::descriptor(), v1::CreateTopicRequest::descriptor(),
-        v1::LeadRequest::descriptor(), v1::PutRequest::descriptor(),
-        v1::CommitRequest::descriptor(), v1::HistoryRequest::descriptor(),
-        v1::AwaitTurnRequest::descriptor(), v1::VoteRequest::descriptor(),
-        v1::FetchRequest::descriptor(), v1::ReportPlansRequest::descriptor(),
-        grpc::health::v1::HealthCheckRequest::descriptor(),
-        grpc::reflection::v1::ServerReflectionRequest::descriptor(),
-        grpc::reflection::v1alpha::ServerReflectionRequest::descriptor()}) {
-    for (int i = 0; i < message->file()->service_count(); ++i) {
-      const google::protobuf::ServiceDescriptor* service = message->file()->service(i);
+  std::vector<const google::protobuf::FileDescriptor*> files = v1::SchemasWithServices();
+  files.insert(files.end(),
+               {grpc::health::v1::HealthCheckRequest::descriptor()->file(),
+                grpc::reflection::v1::ServerReflectionRequest::descriptor()->file(),
+                grpc::reflection::v1alpha::ServerReflectionRequest::descriptor()->file()});
+  for (const google::protobuf::FileDescriptor* file : files) {
+    for (int i = 0; i < file->service_count(); ++i) {
+      const google::protobuf::ServiceDescriptor* service = file->service(i);
       for (int j = 0; j < service->method_count(); ++j) methods.push_back(service->method(j));
     }
   }
