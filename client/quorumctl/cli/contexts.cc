@@ -15,6 +15,7 @@
 #include "client/bootstrap.h"
 #include "client/quorumctl/cli/json_file.h"
 #include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "service/base/text/byte_source.h"
 #include "service/base/text/shown.h"
 
@@ -183,6 +184,19 @@ void DeclareConnection(Options& options) {
       .Path();
   options.Flag("--direct", nullptr, "Call only the addresses of --bootstrap (Env:QUORUM_DIRECT)");
   options.Add("--context", "A saved context, instead of the current one (Env:QUORUM_CONTEXT)", any);
+}
+
+std::string ConnectionWords(const FlagValues& flags) {
+  Options options;
+  DeclareConnection(options);
+  std::string words;
+  for (const Option& option : options.all()) {
+    const auto given = flags.find(option.name);
+    if (given == flags.end()) continue;
+    absl::StrAppend(&words, " ", option.name);
+    if (!given->second.empty()) absl::StrAppend(&words, "=", ShellQuote(given->second));
+  }
+  return words;
 }
 
 absl::StatusOr<Connection> ChooseConnection(const FlagValues& flags) {

@@ -46,6 +46,9 @@ absl::StatusOr<Contexts> ReadContexts();
 // Declares the global options that ChooseConnection reads.
 void DeclareConnection(Options& options);
 
+// Those options among `flags`, for a shell: " --bootstrap=host1:7101 --tls".
+std::string ConnectionWords(const std::map<std::string, std::string>& flags);
+
 // Chooses the connection from the flags, the QUORUM_ variables and a context. `flags` has the value
 // of each flag that was given, by its name with the dashes.
 //

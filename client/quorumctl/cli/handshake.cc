@@ -13,6 +13,7 @@
 #include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/cli/roles.h"
 #include "client/quorumctl/cli/sockets.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "service/base/tls/certificate.h"
 #include "service/base/tls/openssl.h"
 

@@ -2,16 +2,19 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 
 std::string MessageLine(absl::string_view sentence) {
+  const absl::string_view command = sentence.substr(FindSuggestion(sentence));
+  sentence.remove_suffix(command.size());
   std::string line;
   for (;;) {
     const size_t end = sentence.find_first_of(" \\");
     line += text::Shown(sentence.substr(0, end));
-    if (end == absl::string_view::npos) return line;
+    if (end == absl::string_view::npos) return absl::StrCat(line, command);
     line += sentence[end];
     sentence.remove_prefix(end + 1);
   }

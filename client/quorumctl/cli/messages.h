@@ -33,7 +33,7 @@ inline std::string LostSnapshotAdvice(const std::string& topic) {
 
 // Makes a sentence safe for one line of a terminal, whichever parts of it come from a user or a
 // server. Each word is escaped and truncated by text::Shown. Backslashes stay, so that a part which
-// is escaped already does not change.
+// is escaped already does not change. A suggested command (suggestion.h) stays whole.
 std::string MessageLine(absl::string_view sentence);
 
 // The three lines of a failure: what happened, why, and what to do.

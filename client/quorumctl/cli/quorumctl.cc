@@ -5,6 +5,7 @@
 
 #include "client/quorum_client.h"
 #include "client/quorumctl/cli/command_line.h"
+#include "client/quorumctl/cli/contexts.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/terminal_filter.h"
 
@@ -56,6 +57,7 @@ int RunQuorumctl(const std::vector<std::string>& words, Streams& streams) {
   if (globals.format == Format::kJsonText) session.json_bytes = JsonBytes::kText;
   session.options = options;
   session.verb = line.verb;
+  session.connection = ConnectionWords(globals.given);
   session.need = line.command->Needs();
   session.wait_limit = globals.timeout;
   const ExitCode code = line.command->Run(session);

@@ -1,11 +1,10 @@
 #include "client/quorumctl/cli/roles.h"
 
-#include "absl/algorithm/container.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "service/access/entries.h"
 #include "service/access/role.h"
 
@@ -21,13 +20,6 @@ int RankOf(v1::AccessRole role) {
 }
 
 }  // namespace
-
-std::string ShellQuote(const std::string& word) {
-  const bool plain = absl::c_all_of(word, [](char c) {
-    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || absl::StrContains("-_.:/@%+=,", c);
-  });
-  return plain ? word : absl::StrCat("'", absl::StrReplaceAll(word, {{"'", "'\\''"}}), "'");
-}
 
 std::vector<std::string> RoleNames() {
   std::vector<std::string> names;
@@ -58,7 +50,7 @@ std::string FindGrantError(const v1::AccessGrant& grant) {
 
 std::string GrantArguments(const v1::AccessGrant& grant) {
   return absl::StrCat(ShellQuote(grant.principal()), " ", RoleName(grant.role()),
-                      grant.topic().empty() ? "" : " ", ShellQuote(grant.topic()));
+                      grant.topic().empty() ? "" : " " + ShellQuote(grant.topic()));
 }
 
 std::string DenialAdvice(const Error& error, const Need& need, bool has_token) {
@@ -94,7 +86,9 @@ std::string DenialAdvice(const Error& error, const Need& need, bool has_token) {
     grant.set_role(v1::ACCESS_ROLE_ADMIN);
     grant.clear_topic();
   }
-  return "quorumctl access grant " + GrantArguments(grant);
+  std::vector<std::string> arguments = {grant.principal(), RoleName(grant.role())};
+  if (!grant.topic().empty()) arguments.push_back(grant.topic());
+  return Suggest("access grant", arguments);
 }
 
 }  // namespace quorum::client::quorumctl

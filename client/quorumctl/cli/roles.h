@@ -22,9 +22,6 @@ std::optional<v1::AccessRole> ParseRole(const std::string& text);
 // Why a cluster would reject the entry, or "". Its role must be valid.
 std::string FindGrantError(const v1::AccessGrant& grant);
 
-// The word, quoted if a shell needs that.
-std::string ShellQuote(const std::string& word);
-
 // The arguments of `access grant`, quoted for a shell: "cn:shop write 'orders-*'".
 std::string GrantArguments(const v1::AccessGrant& grant);
 

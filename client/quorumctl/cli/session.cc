@@ -8,6 +8,7 @@
 #include "absl/strings/str_split.h"
 #include "client/quorumctl/cli/handshake.h"
 #include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
@@ -134,6 +135,8 @@ std::string WhyLine(const Error& error) {
   escaped.message = MessageLine(error.message);
   for (std::string& violation : escaped.violations) violation = MessageLine(violation);
   std::string line = escaped.ToString();
+  // Anything after a suggested command would be pasted with it.
+  if (FindSuggestion(line) < line.size()) return MessageLine(line);
   const LeaderHint hint = error.leader();
   if (hint.node.has_value()) {
     absl::StrAppend(&line, " (leader: node ", hint.node->value());
@@ -143,6 +146,10 @@ std::string WhyLine(const Error& error) {
   }
   if (error.attempts > 1) absl::StrAppend(&line, " (attempts: ", error.attempts, ")");
   return MessageLine(line);
+}
+
+std::string Session::Message(const std::string& text) const {
+  return MessageLine(WithConnection(text, connection));
 }
 
 ClientOptions Session::OptionsFor(const std::string& address) const {
@@ -199,7 +206,7 @@ void Session::Explain(const std::string& what, const std::string& why,
   ClearProgress();
   // Both streams may lead to one file, where the data must come first.
   streams.out.flush();
-  streams.err << FailureText(what, why, advice, streams.err_has_colour);
+  streams.err << FailureText(what, Message(why), Message(advice), streams.err_has_colour);
 }
 
 void Session::Explain(const std::string& what, const Error& error, const std::string& advice,
@@ -208,7 +215,10 @@ void Session::Explain(const std::string& what, const Error& error, const std::st
   Credentials* const credentials = options.credentials.get();
   if (IsDenial(error)) {
     const bool has_token = credentials != nullptr && !credentials->options().token_file.empty();
-    return Explain(what, reason, DenialAdvice(error, need, has_token));
+    // An administrator runs this advice, with other credentials.
+    Session administrator = *this;
+    administrator.connection.clear();
+    return administrator.Explain(what, reason, DenialAdvice(error, need, has_token));
   }
   const std::optional<HandshakeFailure> fault = DiagnoseHandshake(error.unreached, credentials);
   if (!fault.has_value()) return Explain(what, reason, advice);
@@ -217,7 +227,7 @@ void Session::Explain(const std::string& what, const Error& error, const std::st
 
 void Session::Note(const std::string& text) const {
   ClearProgress();
-  streams.err << MessageLine(text) << "\n";
+  streams.err << Message(text) << "\n";
 }
 
 void Session::Warn(const std::string& warning) const { Note("warning: " + warning); }
@@ -254,7 +264,7 @@ void Session::ShowProgress(const std::string& what, uint64_t done, uint64_t tota
 
 void Session::Tell(const Json& object, const std::string& text) const {
   std::string lines;
-  for (const absl::string_view line : absl::StrSplit(text, '\n')) lines += MessageLine(line) + "\n";
+  for (const absl::string_view line : absl::StrSplit(text, '\n')) lines += Message(line) + "\n";
   Show(object, lines);
 }
 

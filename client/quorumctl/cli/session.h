@@ -73,6 +73,12 @@ struct Session {
   Need need = {};
   // Such as "topic create".
   std::string verb = {};
+  // The options of the command line that choose the cluster and the credentials, each after a
+  // space.
+  std::string connection = {};
+
+  // MessageLine, with `connection` in a suggested command, so that it reaches the same cluster.
+  std::string Message(const std::string& text) const;
 
   // The options for a client that calls only this address, with the same credentials.
   ClientOptions OptionsFor(const std::string& address) const;

@@ -13,6 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/keys/key_batches.h"
 #include "client/quorumctl/keys/key_command.h"
 #include "client/quorumctl/keys/log_times.h"

@@ -9,6 +9,7 @@
 #include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/roles.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 #include "service/access/principal.h"
 #include "service/base/system_clock.h"

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_replace.h"
 #include "client/quorumctl/cli/exit_code.h"
 #include "client/quorumctl/cli/quorumctl.h"
 #include "client/quorumctl/cli/session.h"
@@ -23,10 +24,15 @@ struct Output {
 
 class QuorumctlTest : public ::testing::Test {
  protected:
-  // Runs the words against the node, with `in` as standard input.
+  // Runs the words against the node, with `in` as standard input. Suggested commands repeat the
+  // node's address, which changes from run to run, so it is removed from them.
   Output Run(std::vector<std::string> words, const std::string& in = "") {
     words.push_back("--bootstrap=" + node_.address());
-    return RunAsGiven(words, in);
+    Output output = RunAsGiven(words, in);
+    const std::string repeated = " " + words.back();
+    output.out = absl::StrReplaceAll(output.out, {{repeated, ""}});
+    output.err = absl::StrReplaceAll(output.err, {{repeated, ""}});
+    return output;
   }
 
   // Like Run, but without --bootstrap.

@@ -51,7 +51,9 @@ std::string Record(const std::string& command, const std::string& address) {
   const int code = RunQuorumctl(words, streams);
   const std::string text = absl::StrCat(kPrompt, command, "\n", Marked(out.str(), "out|"),
                                         Marked(err.str(), "err|"), "exit ", code, "\n");
-  return absl::StrReplaceAll(text, {{address, "ADDRESS"}});
+  // Suggested commands repeat the option that the golden's command does not show.
+  const std::string repeated = " " + words.back();
+  return absl::StrReplaceAll(text, {{repeated, ""}, {address, "ADDRESS"}});
 }
 
 class QuorumctlGoldenTest : public testing::TestWithParam<std::string> {};
