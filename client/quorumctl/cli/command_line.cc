@@ -134,9 +134,9 @@ Parser::Parser(Streams& streams) : streams_(streams) {
             "How long to retry. At a prompt, the default is 1.5s while no node is reachable")
       .Default("30s");
   globals_
-      .Choice("-o,--output", &output_, {"table", "json", "json-text", "raw"},
+      .Choice("-o,--output", &output_, {"table", "json", "json-text", "raw", "prometheus"},
               "table for people, json for scripts, json-text for JSON with readable keys and "
-              "values, raw for bare values or names")
+              "values, raw for bare values or names, prometheus for the metrics of lag")
       .Default("table");
   DeclareConnection(globals_);
   app_.set_help_flag();
@@ -255,6 +255,10 @@ std::string Parser::CheckLine() {
   if (output_ == "json") globals.format = Format::kJson;
   if (output_ == "json-text") globals.format = Format::kJsonText;
   if (output_ == "raw") globals.format = Format::kRaw;
+  if (output_ == "prometheus") globals.format = Format::kPrometheus;
+  if (globals.format == Format::kPrometheus && !line_.command->HasPrometheusOutput()) {
+    return "-o prometheus works only with lag";
+  }
   if (std::string fault = line_.command->Check(globals); !fault.empty()) return fault;
   if (std::string fault = TakeConnection(); !fault.empty()) return fault;
   if (globals.format != Format::kRaw || line_.command->HasRawOutput()) return "";

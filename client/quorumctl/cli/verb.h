@@ -31,7 +31,7 @@
 
 namespace quorum::client::quorumctl {
 
-enum class Format { kTable, kJson, kJsonText, kRaw };
+enum class Format { kTable, kJson, kJsonText, kRaw, kPrometheus };
 
 // The options that every verb takes.
 struct Globals {
@@ -55,6 +55,8 @@ class Command {
 
   // True if the verb supports -o raw.
   virtual bool HasRawOutput() const { return false; }
+  // True if the verb supports -o prometheus.
+  virtual bool HasPrometheusOutput() const { return false; }
 
   // False if the verb reads neither contexts nor credentials. A broken context or an expired
   // certificate must not block the verbs that fix them.

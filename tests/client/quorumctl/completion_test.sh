@@ -36,12 +36,12 @@ expect "--timeout=" "quorumctl topic list --ti"
 expect "" "quorumctl topic create orders "
 expect "" "quorumctl tail "
 # After an option, its values are suggested, not verbs.
-expect "table json json-text raw" "quorumctl -o "
-expect "table json json-text raw" "quorumctl topic list --output "
+expect "table json json-text raw prometheus" "quorumctl -o "
+expect "table json json-text raw prometheus" "quorumctl topic list --output "
 expect "" "quorumctl --timeout "
 # Bash replaces only the text after the "=".
 expect "json json-text" "quorumctl topic list --output=j"
-expect "table json json-text raw" "quorumctl topic list --output="
+expect "table json json-text raw prometheus" "quorumctl topic list --output="
 COMP_WORDBREAKS="${COMP_WORDBREAKS//=/}"
 expect "--output=json --output=json-text" "quorumctl topic list --output=j"
 complete -p quorumctl >/dev/null || failed=1
