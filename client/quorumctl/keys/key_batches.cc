@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/keys/key_command.h"
 
 namespace quorum::client::quorumctl {
@@ -23,6 +24,8 @@ constexpr size_t kWaitingBytesMax = size_t{32} << 20;
 // More bytes would only queue on a slow link, until their calls time out.
 constexpr size_t kFlightsMax = 16;
 constexpr size_t kFlyingBytesMax = size_t{512} << 10;
+// A Flush after so many writes lets their numbers be forgotten.
+constexpr size_t kRecentWritesMax = size_t{1} << 20;
 
 size_t BytesOfWrite(const KeyBatches::Write& write) {
   return write.put.ByteSizeLong() + kWriteOverheadBytes;
@@ -30,6 +33,12 @@ size_t BytesOfWrite(const KeyBatches::Write& write) {
 size_t OperationsOfWrite(const KeyBatches::Write& write) { return write.has_condition() ? 2 : 1; }
 
 bool LeavesOutcomeUnknown(const Error& error) { return !ProvesRefusal(error) && !IsDenial(error); }
+
+// A new call has a new stamp, so it may follow only if no attempt can still commit.
+bool WasOnlyThrottled(const Error& error) {
+  return error.reason == v1::ERROR_REASON_THROTTLED && ProvesRefusal(error) &&
+         !error.earlier_unproven;
+}
 
 }  // namespace
 
@@ -44,7 +53,7 @@ void KeyBatches::Add(Write write) {
          flights_.front().error.wait_for(Duration::zero()) != std::future_status::timeout) {
     Land();
   }
-  if (waiting_bytes_ > kWaitingBytesMax ||
+  if (waiting_bytes_ > kWaitingBytesMax || recent_.size() > kRecentWritesMax ||
       (order_ == Order::kTotal && open_.count(write.partition) == 0)) {
     Flush();
   }
@@ -67,6 +76,7 @@ void KeyBatches::Add(Write write) {
 void KeyBatches::Flush() {
   for (auto& [partition, batch] : std::exchange(open_, {})) Seal(&batch);
   while (!flights_.empty()) Land();
+  if (!failure_.has_value()) recent_.clear();
 }
 
 void KeyBatches::Seal(Batch* batch) {
@@ -75,7 +85,8 @@ void KeyBatches::Seal(Batch* batch) {
 }
 
 void KeyBatches::SendReady() {
-  for (auto next = ready_.begin(); next != ready_.end() && flights_.size() < kFlightsMax;) {
+  const size_t flights_max = one_at_a_time_ ? 1 : kFlightsMax;
+  for (auto next = ready_.begin(); next != ready_.end() && flights_.size() < flights_max;) {
     Trim(&next->writes);
     if (!next->writes.empty()) {
       if (IsHeldBack(*next)) {
@@ -87,10 +98,13 @@ void KeyBatches::SendReady() {
       const auto commit = [this, request = Encode(next->writes)]() -> std::optional<Error> {
         const CallOptions call{session_.timeout, nullptr};
         const auto result = calls_.Write(request, KeyCalls::Stamper::kClient, call);
-        return result.ok() ? std::nullopt : std::optional(result.error());
+        if (!result.ok()) return result.error();
+        ++commits_;
+        return std::nullopt;
       };
       flying_bytes_ += next->bytes;
       flights_.push_back({{std::move(next->writes), next->operations, next->bytes},
+                          commits_.load(),
                           // If the process may start no more threads, Land runs the call itself.
                           std::async(std::launch::async | std::launch::deferred, commit)});
     }
@@ -119,10 +133,15 @@ void KeyBatches::Land() {
   Flight flight = std::move(flights_.front());
   flights_.pop_front();
   flying_bytes_ -= flight.batch.bytes;
-  if (const std::optional<Error> error = flight.error.get()) {
-    Settle(std::move(flight.batch.writes), *error);
-  } else {
+  const std::optional<Error> error = flight.error.get();
+  if (!error.has_value()) {
     written_ += flight.batch.writes.size();
+    for (const Write& write : flight.batch.writes) recent_.push_back(write.number);
+  } else if (WasOnlyThrottled(*error) && commits_.load() > flight.commits_before) {
+    one_at_a_time_ = true;
+    SendAgain(std::move(flight.batch.writes));
+  } else {
+    Settle(std::move(flight.batch.writes), *error);
   }
   SendReady();
 }
@@ -155,8 +174,19 @@ void KeyBatches::SendAgain(std::vector<Write> writes) {
 }
 
 ExitCode KeyBatches::Fail(const std::string& what, const Target& target) const {
-  const ExitCode code = FailWrite(session_, what, failure_->error, target);
-  if (!unknown_.has_value() || LeavesOutcomeUnknown(failure_->error)) return code;
+  const Error& error = failure_->error;
+  const ExitCode code = ExitCodeOfWrite(error);
+  const auto later = std::count_if(recent_.begin(), recent_.end(),
+                                   [this](int64_t number) { return number > failure_->number; });
+  if (later == 0) {
+    FailWrite(session_, what, error, target);
+  } else {
+    session_.Explain(
+        absl::StrCat(what, code == ExitCode::kUnknown ? ": outcome unknown" : ": failed", ", but ",
+                     later, " of the later keys were written"),
+        error, Advice(error, code, Suggest("list", {target.ToString()}), session_.verb));
+  }
+  if (!unknown_.has_value() || LeavesOutcomeUnknown(error)) return code;
   session_.Warn("other keys may have been written, because their call failed too: " +
                 unknown_->ToString());
   return ExitCode::kUnknown;

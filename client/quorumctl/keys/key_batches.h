@@ -5,10 +5,14 @@
 // Several Txns are in flight, because one at a time would make a round trip for each. KeyCalls
 // blocks, so each has a thread. Their results are taken in the order in which they were sent.
 //
+// Each Txn has its own timeout, but a write quota lets them pass only in turn. So once a Txn has
+// lost its time to the others, only one is in flight.
+//
 // Thread: one, which also runs `on_skipped`. Add and Flush block.
 
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -79,7 +83,8 @@ class KeyBatches {
   size_t skipped() const { return skipped_; }
   // The first one by its number. Final after Flush.
   const std::optional<Failure>& failure() const { return failure_; }
-  // Reports that failure. The exit code says "unknown" if any write's outcome is.
+  // Reports that failure. The exit code says "unknown" if any write's outcome is. If writes after
+  // the failed one have committed, it counts them.
   ExitCode Fail(const std::string& what, const Target& target) const;
 
  private:
@@ -92,6 +97,8 @@ class KeyBatches {
   };
   struct Flight {
     Batch batch;
+    // The value of `commits_` when it was sent.
+    size_t commits_before = 0;
     std::future<std::optional<Error>> error;
   };
 
@@ -119,13 +126,18 @@ class KeyBatches {
   // ready.
   std::map<std::optional<uint32_t>, Batch> open_;
   std::list<Batch> ready_;
-  // Declared after `calls_`, because its destructor waits for the threads.
+  // The committed Txns, which the flights' threads count.
+  std::atomic<size_t> commits_ = 0;
+  // Declared after `calls_` and `commits_`, because its destructor waits for the threads.
   std::deque<Flight> flights_;
   // Those of the open and ready batches, and those in flight.
   size_t waiting_bytes_ = 0;
   size_t flying_bytes_ = 0;
   size_t written_ = 0;
   size_t skipped_ = 0;
+  // The numbers of the committed writes since the last Flush that had no failure.
+  std::vector<int64_t> recent_;
+  bool one_at_a_time_ = false;
   std::optional<Failure> failure_;
   // Nothing more is sent. Only an invalid write leaves hope for the earlier ones.
   bool stopped_ = false;

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "service/base/text/quantities.h"
 #include "service/base/text/shown.h"
 
@@ -86,26 +87,26 @@ ExitCode PrintEntries(const Session& session, const Target& target, const std::s
   return FailRead(session, "list " + target.ToString(), *error, target);
 }
 
+ExitCode ExitCodeOfWrite(const Error& error) {
+  if (!ProvesRefusal(error) && !IsDenial(error)) return ExitCode::kUnknown;
+  if (error.reason == v1::ERROR_REASON_CONDITION_FAILED) return ExitCode::kConditionFailed;
+  if (error.code == google::rpc::UNAVAILABLE || error.code == google::rpc::DEADLINE_EXCEEDED) {
+    return ExitCode::kUnreachable;
+  }
+  return ExitCodeOf(AppendOutcome(Refused{error}));
+}
+
 ExitCode FailWrite(const Session& session, const std::string& what, const Error& error,
                    const Target& target) {
-  ExitCode code = ExitCodeOf(AppendOutcome(Refused{error}));
-  if (!ProvesRefusal(error) && !IsDenial(error)) {
-    code = ExitCode::kUnknown;
-  } else if (error.reason == v1::ERROR_REASON_CONDITION_FAILED) {
-    code = ExitCode::kConditionFailed;
-  } else if (error.code == google::rpc::UNAVAILABLE ||
-             error.code == google::rpc::DEADLINE_EXCEEDED) {
-    code = ExitCode::kUnreachable;
-  }
-  const char* look =
-      code == ExitCode::kUnreachable ? "quorumctl quorum describe " : "quorumctl list ";
-  return session.Report(what, error, code, look + target.ToString());
+  const ExitCode code = ExitCodeOfWrite(error);
+  const char* look = code == ExitCode::kUnreachable ? "quorum describe" : "list";
+  return session.Report(what, error, code, Suggest(look, {target.ToString()}));
 }
 
 ExitCode FailRead(const Session& session, const std::string& what, const Error& error,
                   const Target& target) {
   return session.Fail(CallKind::kRead, what, error,
-                      "quorumctl quorum describe " + target.ToString());
+                      Suggest("quorum describe", {target.ToString()}));
 }
 
 }  // namespace quorum::client::quorumctl

@@ -38,7 +38,8 @@ void PrintListed(const Session& session, const v1::KeyEntry& entry, bool keys_on
 ExitCode PrintEntries(const Session& session, const Target& target, const std::string& prefix,
                       bool keys_only, bool stale_ok);
 
-// Explains a failed write, and returns its exit code.
+ExitCode ExitCodeOfWrite(const Error& error);
+// Explains a failed write, and returns that exit code.
 ExitCode FailWrite(const Session& session, const std::string& what, const Error& error,
                    const Target& target);
 // The same for a read.

@@ -170,7 +170,9 @@ TEST_F(SuggestionsTest, AreTheWordsThatCanComeNext) {
 
 TEST_F(SuggestionsTest, AfterAnOptionAreItsValues) {
   for (const char* option : {"-o", "--output"}) {
-    EXPECT_THAT(Offered({option, ""}), ElementsAre("table", "json", "json-text", "raw")) << option;
+    EXPECT_THAT(Offered({option, ""}),
+                ElementsAre("table", "json", "json-text", "raw", "prometheus"))
+        << option;
   }
   EXPECT_THAT(Offered({"topic", "list", "--output=j"}),
               ElementsAre("--output=json", "--output=json-text"));

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -58,6 +59,26 @@ class KeyBatchesTest : public QuorumctlTest {
     });
   }
 
+  // Deletes `txns` full Txns, which are all in flight together. The last one is throttled once, for
+  // longer than its timeout.
+  Output DeleteWithLastThrottled(int txns, bool refused) {
+    ListKeys(txns * 128);
+    FakeError error{google::rpc::RESOURCE_EXHAUSTED, "THROTTLED", "over the quota"};
+    error.retry_delay_ms = 3'600'000;
+    if (refused) error = AsRefused(error);
+    const std::string last = absl::StrCat(10'000 + (txns - 1) * 128, "kkk");
+    node_.commit.Always([this, txns, error, last](auto*, const v1::CommitRequest& request,
+                                                  v1::CommitResponse* response) {
+      EXPECT_TRUE(node_.commit.Await(static_cast<size_t>(txns)));
+      if (request.txn().deletes(0).binary_key() == last && !throttled_.exchange(true)) {
+        return ToStatus(error);
+      }
+      for (int i = 0; i < request.txn().deletes_size(); ++i) response->mutable_txn()->add_entries();
+      return grpc::Status::OK;
+    });
+    return Run({"delete", "cfg", "--all"});
+  }
+
   void NoteOpen(uint32_t partition, int change) {
     MutexLock lock(&mutex_);
     open_max_ = std::max(open_max_, open_ += change);
@@ -76,6 +97,7 @@ class KeyBatchesTest : public QuorumctlTest {
 
   const FakeError full_ = AsRefused({google::rpc::FAILED_PRECONDITION, "QUOTA_EXCEEDED", "full"});
   const FakeError lost_{google::rpc::UNAVAILABLE, "COMMIT_UNKNOWN", "lost", {{"final", "true"}}};
+  std::atomic<bool> throttled_ = false;
   Mutex mutex_;
   int open_ = 0;
   int open_max_ = 0;
@@ -129,6 +151,30 @@ TEST_F(KeyBatchesTest, Import_HasOneTxnForEachPartitionAndSendsNoneAfterItsFaile
   EXPECT_EQ(count(1), 1);
   // The named line is the first one that is not done.
   EXPECT_THAT(output.err, HasSubstr(absl::StrCat("from line ", 1 + 64 * count(0), " on")));
+}
+
+TEST_F(KeyBatchesTest, Import_CountsTheKeysThatItHasWrittenAfterTheFailedLine) {
+  ServeCommits(3, {{"1/0", full_}});
+  const Output output = Run({"import", "cfg"}, Lines(64));
+  EXPECT_EQ(output.code, ExitCode::kRefused);
+  EXPECT_THAT(output.err, HasSubstr("from line 65 on: failed, but 64 of the later keys were"));
+  EXPECT_THAT(output.err, testing::Not(HasSubstr("nothing was changed")));
+}
+
+TEST_F(KeyBatchesTest, TxnThatIsThrottledBesideACommit_IsSentAgain) {
+  const Output output = DeleteWithLastThrottled(2, /*refused=*/true);
+  EXPECT_EQ(output.code, ExitCode::kDone) << output.err;
+  EXPECT_THAT(output.out, HasSubstr("deleted 256"));
+  EXPECT_EQ(node_.commit.requests().size(), 3u);
+}
+
+TEST_F(KeyBatchesTest, TxnThatIsThrottledAlone_Fails) {
+  EXPECT_EQ(DeleteWithLastThrottled(1, /*refused=*/true).code, ExitCode::kRefused);
+}
+
+TEST_F(KeyBatchesTest, TxnThatIsThrottledWithoutProof_IsNotSentAgain) {
+  EXPECT_EQ(DeleteWithLastThrottled(2, /*refused=*/false).code, ExitCode::kUnknown);
+  EXPECT_EQ(node_.commit.requests().size(), 2u);
 }
 
 TEST_F(KeyBatchesTest, ImportThatOverwrites_SendsNothingAfterAFailure) {
