@@ -276,6 +276,7 @@ ExitCode BackupCommand::Run(Session& session) {
   Session redirected{session.client, session.admin, messages, session.timeout, session.json};
   redirected.options = session.options;
   redirected.need = session.need;
+  redirected.connection = session.connection;
   return CopyTopics(single, redirected);
 }
 

@@ -26,6 +26,7 @@
 #include "service/base/backup/manifest.h"
 #include "service/base/format_level.h"
 #include "service/base/mutex.h"
+#include "service/base/topics/topic_config.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -145,16 +146,23 @@ bool HasOrigins(const Topic& topic, const BackupTopic& backup) {
 }
 
 template <typename Config>
+std::string SettingIn(const Config& config, const std::string& name) {
+  const auto setting = config.find(name);
+  return setting == config.end() ? "" : setting->second;
+}
+
+template <typename Config>
 bool IsCompacted(const Config& config) {
-  const auto policy = config.find("cleanup.policy");
-  return policy != config.end() && policy->second == "compact";
+  return SettingIn(config, "cleanup.policy") == "compact";
 }
 
 // False if the description alone shows that `topic` was not made from this backup.
 bool MayStemFrom(const Topic& topic, const CheckedTopic& checked) {
-  // `rewrite --compact` may change nothing but the policy.
+  // `rewrite` may change nothing but the policy or the partitioner.
   return HasOrigins(topic, checked.backup) &&
          IsCompacted(topic.config()) == IsCompacted(checked.backup.config) &&
+         SettingIn(topic.config(), "key.partitioner") ==
+             SettingIn(checked.backup.config, "key.partitioner") &&
          (topic.backup_digest().empty() || topic.backup_digest() == checked.digest());
 }
 
@@ -450,6 +458,38 @@ ExitCode RestoreTopic(const Restore& command, const CheckedTopic& checked, const
   return ExitCode::kDone;
 }
 
+bool WouldReplace(const Restore& command, const CheckedTopic& checked, const Topic& existing) {
+  return existing.topic_id() == command.replace_id ||
+         (command.replace && !MayStemFrom(existing, checked));
+}
+
+// The cluster refuses these topics too, but only after the earlier ones have been restored.
+std::optional<ExitCode> RefuseSettings(const Restore& command, const CheckedTopic& checked,
+                                       const Session& session) {
+  const BackupTopic& backup = checked.backup;
+  const std::string name = command.name.value_or(backup.name);
+  const auto policy = topics::ParseTopicConfig(backup.config, {}, /*segment_bytes_min=*/1);
+  const uint32_t level = policy.ok() ? LevelOf(topics::FeatureOf(*policy)) : 0;
+  // A restore that lacks a lower level keeps its earlier topics, on which scripts may rely.
+  if (level > std::max(command.format_level, kLevelOfHistory)) {
+    return session.Abort(ExitCode::kRefused, "restore " + name,
+                         absl::StrCat("its settings need format level ", level),
+                         "upgrade quorumd on all nodes, then run: quorumctl cluster upgrade");
+  }
+  if (!command.replace || command.source.manifest.topics.size() == 1) return std::nullopt;
+  const Result<Topic> existing = session.admin.DescribeTopic(name, session.Call());
+  if (!existing.ok() || SettingIn(existing.value().config(), "deletion.protection") != "true" ||
+      !WouldReplace(command, checked, existing.value())) {
+    return std::nullopt;
+  }
+  Error error = ClientError(google::rpc::FAILED_PRECONDITION,
+                            "the topic has deletion.protection=true, so it cannot be replaced");
+  error.reason = v1::ERROR_REASON_DELETION_PROTECTED;
+  error.reason_name = "DELETION_PROTECTED";
+  error.metadata["topic"] = name;
+  return session.Report("restore " + name, error, ExitCode::kRefused, "quorumctl status");
+}
+
 // Counts all topics together, so that the first one is not replaced in vain.
 std::optional<ExitCode> RefuseBackupThatCannotFit(const Restore& command,
                                                   const std::vector<CheckedTopic>& topics,
@@ -471,9 +511,7 @@ std::optional<ExitCode> RefuseBackupThatCannotFit(const Restore& command,
     const Result<Topic> existing = session.admin.DescribeTopic(name, session.Call());
     if (!existing.ok() && existing.error().code != google::rpc::NOT_FOUND) return std::nullopt;
     if (existing.ok()) {
-      const bool replaces = existing.value().topic_id() == command.replace_id ||
-                            (command.replace && !MayStemFrom(existing.value(), checked));
-      if (!replaces) continue;
+      if (!WouldReplace(command, checked, existing.value())) continue;
       const std::vector<PartitionQuorum> old = SizedPartitions(name, session);
       if (old.size() < existing.value().partition_count()) return std::nullopt;
       freed.insert(freed.end(), old.begin(), old.end());
@@ -500,6 +538,9 @@ ExitCode Restore::Run(Session& session) {
   if (after_epoch > Epoch(0) && !LevelAllows(format_level, Feature::kRestoreAfterEpoch)) {
     return session.Abort(ExitCode::kRefused, "restore", "--after-epoch needs format level 3",
                          "upgrade quorumd on all nodes, then run quorumctl cluster upgrade");
+  }
+  for (const CheckedTopic& topic : checked) {
+    if (const auto code = RefuseSettings(*this, topic, session)) return *code;
   }
   if (const auto code = force ? std::nullopt : RefuseBackupThatCannotFit(*this, checked, session))
     return *code;

@@ -22,6 +22,7 @@
 #include "client/quorumctl/backup/backup_stream.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/verb.h"
+#include "service/base/key_hash.h"
 #include "service/base/topics/topic_config.h"
 
 namespace quorum::client::quorumctl {
@@ -49,6 +50,11 @@ them. --keys also refuses a key that is not in the partition of its hash.
 The command refuses an application's snapshot. A refusal has exit code 5. After an interruption, run
 the same command again.)";
 
+KeyPartitioner PartitionerIn(const topics::TopicConfig& config) {
+  const auto setting = config.find("key.partitioner");
+  return setting == config.end() ? KeyPartitioner::kNone : PartitionerNamed(setting->second);
+}
+
 struct Rewrite : Command {
   std::string name;
   BackupSource source;
@@ -57,6 +63,7 @@ struct Rewrite : Command {
   std::optional<std::string> delimiter;
   bool compact = false;
   bool keys = false;
+  bool by_prefix = false;
 
   void Declare(Options& options) override {
     options.Text("NAME", &name, "A topic of the backup").Utf8().Required();
@@ -69,6 +76,7 @@ struct Rewrite : Command {
     options.Flag("--compact", &compact, "Set cleanup.policy=compact, and remove the retention");
     options.Flag("--keys", &keys, "The same, with the settings of topic create --keys")
         .Excludes("--key-delimiter");
+    options.Flag("--by-prefix", &by_prefix, "Also set key.partitioner=prefix").Needs("--keys");
   }
 
   std::string Check(const Globals&) override {
@@ -82,6 +90,12 @@ struct Rewrite : Command {
   const BackupTopic& old() const { return source.manifest.topics.front(); }
   uint32_t old_count() const { return static_cast<uint32_t>(old().partitions.size()); }
   uint32_t count() const { return partitions.value_or(old_count()); }
+  // That of the new backup.
+  KeyPartitioner partitioner() const {
+    if (by_prefix) return KeyPartitioner::kPrefix;
+    const KeyPartitioner before = PartitionerIn(old().config);
+    return keys && before == KeyPartitioner::kNone ? KeyPartitioner::kMurmur2 : before;
+  }
 };
 
 template <typename... Pieces>
@@ -98,13 +112,14 @@ Result<uint32_t> ChildOf(const Rewrite& command, uint32_t parent, const RecordVi
   if (!record.key.has_value() || !hashes) return parent;
   absl::string_view key = *record.key;
   if (command.delimiter.has_value()) key = key.substr(0, key.find(*command.delimiter));
-  const uint32_t child = PartitionOfKey(key, command.count());
+  const uint32_t child = PartitionUnder(command.partitioner(), key, command.count());
   if (child % command.old_count() == parent) return child;
   return RewriteRefusal(
       "the key at offset ", record.offset.value(), " of ", command.name, ":", parent,
       " hashes to partition ", child % command.old_count(),
-      command.keys ? ""
-                   : "; if the producers hash only a prefix, name its end with --key-delimiter",
+      command.partitioner() != KeyPartitioner::kNone
+          ? ""
+          : "; if the producers hash only a prefix, name its end with --key-delimiter",
       "; if they use another partitioner, such as CRC-32, export the topic with "
       "tail and append it without --keep-partitions");
 }
@@ -155,6 +170,8 @@ Result<BackupTopic> WriteRewritten(const Rewrite& command, const Session& sessio
   }
   if (command.keys) {
     for (const auto& [setting, value] : topics::KeyTopicConfig()) topic.config[setting] = value;
+    if (command.partitioner() == KeyPartitioner::kPrefix)
+      topic.config["key.partitioner"] = "prefix";
   }
   const uint32_t step = command.old_count();
   for (uint32_t parent = 0; parent < step; ++parent) {
@@ -196,8 +213,8 @@ ExitCode Rewrite::Run(Session& session) {
     return refuse(absl::StrCat("--partitions must be a multiple of the current count, ",
                                old_count(), ", and at most ", kRewritePartitionsMax));
   }
-  if (delimiter.has_value() && old().config.count("key.partitioner") > 0) {
-    return refuse("a topic with key.partitioner hashes whole keys, so leave out --key-delimiter");
+  if (delimiter.has_value() && partitioner() != KeyPartitioner::kNone) {
+    return refuse("the topic's key.partitioner places its keys, so leave out --key-delimiter");
   }
   std::error_code failure;
   const bool existed = std::filesystem::exists(folder, failure);

@@ -122,6 +122,10 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look,
       return "raise the quota with quorumctl quota set --topic";
     case v1::ERROR_REASON_INVALID_REQUEST:
       return "correct the request; the verb's --help lists its rules";
+    case v1::ERROR_REASON_DELETION_PROTECTED:
+      return "only if you mean to lose this topic, lift its protection first: " +
+             Suggest("topic alter", {error.Detail("topic")},
+                     {"--config=deletion.protection=false"});
     case v1::ERROR_REASON_INTERNAL_TOPIC:
       return "name one of your own topics: quorumctl topic list";
     default:

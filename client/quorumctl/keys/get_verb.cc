@@ -3,17 +3,21 @@
 #include <optional>
 #include <ostream>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "client/get.h"
 #include "client/partitioner.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/json.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/keys/key_command.h"
 #include "client/quorumctl/keys/log_times.h"
 #include "client/quorumctl/keys/past_keys.h"
 #include "client/quorumctl/records/reading.h"
+#include "service/base/key_hash.h"
+#include "service/base/text/quantities.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
@@ -73,8 +77,8 @@ struct GetCommand : KeyOrPrefixCommand {
     if (const auto refused = RefuseFuture(session, target, "--at", *at_ms)) return *refused;
     const Result<Topic> topic = session.admin.DescribeTopic(target.topic, session.Call());
     if (!topic.ok()) return FailRead(session, what, topic.error(), target);
-    const uint32_t index =
-        target.partition.value_or(PartitionOfKey(*key, topic.value().partition_count()));
+    const uint32_t index = target.partition.value_or(
+        PartitionUnder(PartitionerOf(topic.value()), *key, topic.value().partition_count()));
     const auto past =
         PastKeys{session, {target.topic, index}, *key, /*by_prefix=*/false}.StateAt(*at_ms);
     if (!past.ok()) return FailRead(session, what, past.error(), target);
@@ -106,12 +110,32 @@ struct GetCommand : KeyOrPrefixCommand {
     }
     if (session.json) out << Line(json);
     if (state.value.has_value()) return ExitCode::kDone;
-    session.Explain(absl::StrCat(what, ": not found"),
-                    absl::StrCat("the key ", text::Escaped(*key),
-                                 at_ms.has_value() ? " had no value then in " : " has no value in ",
-                                 state.partition.ToString()),
-                    absl::StrCat("see all keys: quorumctl list ", target.topic));
+    ExplainAbsence(session, what, state.partition);
     return ExitCode::kNotFound;
+  }
+
+  void ExplainAbsence(const Session& session, const std::string& what,
+                      const PartitionName& searched) const {
+    const std::string why = absl::StrCat(
+        "the key ", text::Escaped(*key),
+        at_ms.has_value() ? " had no value then in " : " has no value in ", searched.ToString());
+    std::vector<std::string> options;
+    if (at_ms.has_value()) options.push_back("--at=" + text::FormatTime(*at_ms));
+    if (!MayBeElsewhere(session)) {
+      return session.Explain(what + ": not found", why,
+                             "see all keys: " + Suggest("list", {target.topic}, options));
+    }
+    options.emplace_back("-o json-text");
+    session.Explain(what + ": not found in the partition of its hash",
+                    why + ". Without key.partitioner, another partition may have it",
+                    "search all partitions: " + Suggest("list", {target.topic, *key}, options));
+  }
+
+  bool MayBeElsewhere(const Session& session) const {
+    if (target.partition.has_value()) return false;
+    const Result<Topic> topic = session.admin.DescribeTopic(target.topic, session.Call());
+    return !topic.ok() || (topic.value().partition_count() > 1 &&
+                           PartitionerOf(topic.value()) == KeyPartitioner::kNone);
   }
 };
 

@@ -17,6 +17,7 @@
 #include "client/quorumctl/keys/key_command.h"
 #include "client/quorumctl/records/append_json.h"
 #include "client/quorumctl/records/append_lines.h"
+#include "service/base/key_hash.h"
 #include "service/base/system_clock.h"
 #include "service/base/text/line_reader.h"
 
@@ -119,8 +120,8 @@ class KeyImport {
   absl::Status Add(int64_t line, const JsonRecord& listed) {
     KeyBatches::Write write{line, command_.target.partition, {}, !command_.overwrite};
     const uint32_t count = topic_.partition_count();
-    const uint32_t hashed = PartitionOfKey(listed.record.key(), count);
-    if (count == 1 || topic_.config().count("key.partitioner") > 0) {
+    const uint32_t hashed = PartitionUnder(partitioner_, listed.record.key(), count);
+    if (count == 1 || partitioner_ != KeyPartitioner::kNone) {
       write.partition = write.partition.value_or(hashed);
     } else if (write.partition.has_value()) {
       const uint64_t home = listed.partition.value_or(hashed);
@@ -153,6 +154,7 @@ class KeyImport {
   const ImportKeys& command_;
   const Topic& topic_;
   const Session& session_;
+  const KeyPartitioner partitioner_ = PartitionerOf(topic_);
   KeyBatches batches_{
       session_, topic_,
       command_.overwrite ? KeyBatches::Order::kTotal : KeyBatches::Order::kByPartition};

@@ -7,6 +7,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "client/partitioner.h"
 #include "client/producer.h"
 #include "client/quorumctl/cli/stop_signals.h"
 #include "client/quorumctl/cli/verb.h"
@@ -339,6 +340,7 @@ ExitCode AppendCommand::Run(Session& session) {
     return code;
   }
   partition_count = topic.value().partition_count();
+  partitioner = PartitionerOf(topic.value());
   if (reads_lines() && session.streams.in_is_terminal) {
     session.streams.err << "type one record per line; Ctrl-D ends the input\n";
   }

@@ -36,7 +36,7 @@ v1::Record RecordFor(const Append& command) {
 
 uint32_t PartitionFor(const Append& command, const v1::Record& record) {
   if (!command.to_topic) return command.partition.index;
-  return PartitionOfKey(record.key(), command.partition_count);
+  return PartitionUnder(command.partitioner, record.key(), command.partition_count);
 }
 
 text::LineReader::Options ReaderOptionsFor(const LineFormat& format) {

@@ -20,6 +20,7 @@
 #include "client/partition_name.h"
 #include "client/quorumctl/records/append_json.h"
 #include "quorum/v1/record.pb.h"
+#include "service/base/key_hash.h"
 #include "service/base/text/line_reader.h"
 
 namespace quorum::client::quorumctl {
@@ -52,6 +53,7 @@ struct Append {
   uint32_t batch = 1;
   // The condition is about `key` alone.
   bool same_keys = false;
+  KeyPartitioner partitioner = KeyPartitioner::kNone;
 };
 
 // A record with the key and the headers that the command line gives to all its records.

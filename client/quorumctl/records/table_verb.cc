@@ -9,6 +9,7 @@
 #include "client/partitioner.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/json.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/records/growth_watch.h"
 #include "client/quorumctl/records/stall_notices.h"
@@ -148,6 +149,7 @@ class TablePrinter {
 
 ExitCode ShowTable::Run(Session& session) {
   const std::string what = "table " + target.ToString();
+  const std::string all_keys = Suggest("table", {target.ToString()});
   const auto fail = [&](const Error& error) {
     return session.Fail(CallKind::kRead, what, error,
                         "quorumctl quorum describe " + target.ToString());
@@ -156,7 +158,9 @@ ExitCode ShowTable::Run(Session& session) {
     const Result<Topic> topic = session.admin.DescribeTopic(target.topic, session.Call());
     if (!topic.ok()) return fail(topic.error());
     const uint32_t count = topic.value().partition_count();
-    if (count > 0) target.partition = PartitionOfKey(*only_key, count);
+    if (count > 0) {
+      target.partition = PartitionUnder(PartitionerOf(topic.value()), *only_key, count);
+    }
   }
   const auto listed = session.admin.ListOffsets(target.topic, PartitionsOf(target), session.Call());
   if (!listed.ok()) return fail(listed.error());
@@ -177,7 +181,7 @@ ExitCode ShowTable::Run(Session& session) {
   session.Explain(
       absl::StrCat("table ", target.ToString(), ": not found"),
       absl::StrCat("the key ", text::Escaped(*only_key), " has no value in that partition"),
-      absl::StrCat("see all keys: quorumctl ", what));
+      "see all keys: " + all_keys);
   return ExitCode::kNotFound;
 }
 

@@ -6,11 +6,13 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "client/partitioner.h"
 #include "client/quorumctl/cli/disk_space.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/topics/topic_settings.h"
 #include "client/read.h"
+#include "service/base/key_hash.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -118,7 +120,8 @@ struct TopicAlter : Command {
     if (!before.ok()) return session.Fail(CallKind::kRead, what, before.error(), look);
     const Topic& topic = before.value();
     const bool grows = *partitions > topic.partition_count() && !topic.internal();
-    if (grows && !force) {
+    // The server refuses a topic with a partitioner, even with --force, and says what to do.
+    if (grows && !force && PartitionerOf(topic) == KeyPartitioner::kNone) {
       const Result<std::string> sign = FindSignOfKeys(topic, session);
       session.ClearProgress();
       if (!sign.ok()) {

@@ -15,6 +15,7 @@ struct TopicCreate : Command {
   TopicSpec spec;
   bool keys = false;
   bool leases = false;
+  bool by_prefix = false;
 
   void Declare(Options& options) override {
     options.Text("NAME", &spec.name, "The name of the new topic").Utf8().Required();
@@ -23,9 +24,15 @@ struct TopicCreate : Command {
                    "The replication factor; default 3, or the number of nodes if that is smaller");
     options.Flag("--keys", &keys, "A topic for put, get, list and watch");
     options.Flag("--leases", &leases, "The same, and its keys may have a TTL");
+    options.Flag("--by-prefix", &by_prefix,
+                 "Keep keys with the same first component in one partition");
     DeclareSettings(options, &spec.config);
   }
   std::string Check(const Globals&) override {
+    if (by_prefix && !keys && !leases) return "--by-prefix needs --keys or --leases";
+    if (by_prefix && spec.config.emplace("key.partitioner", "prefix").first->second != "prefix") {
+      return "--by-prefix sets key.partitioner, so leave that out of --config";
+    }
     if (keys || leases)
       spec.config.insert(topics::KeyTopicConfig().begin(), topics::KeyTopicConfig().end());
     if (leases) spec.config.emplace("key.leases", "true");
