@@ -30,6 +30,15 @@ bool AsksForRestoredOffsets(const TailSpec& spec) {
          (spec.topic_id.has_value() || !std::holds_alternative<Offset>(spec.start));
 }
 
+std::optional<Offset> FirstOffsetIn(const v1::TailResponse::Records& message) {
+  for (const v1::RecordBatch& batch : message.batches()) {
+    const auto base = ValidOffset(batch.has_base_offset(), batch.base_offset());
+    if (batch.control() || !base.has_value() || batch.records().empty()) continue;
+    return *base + static_cast<int64_t>(batch.records(0).offset_delta());
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 TailCursor::TailCursor(TailSpec spec)
@@ -43,6 +52,8 @@ TailCursor::TailCursor(TailSpec spec)
 
 v1::TailRequest TailCursor::NextRequest() {
   stream_high_watermark_.reset();
+  held_reset_.reset();
+  restored_end_.reset();
   v1::TailRequest request;
   request.set_topic(spec_.partition.topic);
   request.set_partition(spec_.partition.index);
@@ -82,7 +93,16 @@ v1::TailRequest TailCursor::NextRequest() {
 
 std::optional<TailEvent> TailCursor::Accept(v1::TailResponse response) {
   if (done_) return std::nullopt;
-  if (response.has_reset() || !response.resume_token().empty()) {
+  if (response.reset().has_snapshot() && response.reset().kind() == v1::SNAPSHOT_KIND_RESTORED &&
+      AsksForRestoredOffsets(spec_)) {
+    held_reset_ = std::move(response);
+    return std::nullopt;
+  }
+  if (response.has_reset()) held_reset_.reset();
+  if (held_reset_.has_value()) ReleaseReset(response);
+  if (held_reset_.has_value() && !response.has_progress()) return std::nullopt;
+  // A token that came with a held reset must not continue the snapshot before it.
+  if (response.has_reset() || (!held_reset_.has_value() && !response.resume_token().empty())) {
     resume_token_ = response.resume_token();
   }
   message_epoch_ = ValidEpoch(response.last_epoch());
@@ -106,8 +126,33 @@ std::optional<TailEvent> TailCursor::Accept(v1::TailResponse response) {
   return std::nullopt;
 }
 
+void TailCursor::ReleaseReset(const v1::TailResponse& next) {
+  const std::optional<Offset> first = FirstOffsetIn(next.records());
+  if (!first.has_value() && !next.has_snapshot_piece() && !next.has_snapshot_end()) return;
+  const v1::TailResponse held = *std::exchange(held_reset_, std::nullopt);
+  resume_token_ = held.resume_token();
+  message_epoch_ = ValidEpoch(held.last_epoch());
+  std::optional<TailReset> reset = AcceptReset(held.reset());
+  if (!reset.has_value()) return;
+  if (!first.has_value() || !next.records().has_next_offset()) {
+    preceding_.emplace_back(*reset);
+    return;
+  }
+  // A reader may collect a snapshot aside until its end, and save each position that it is given.
+  // So the snapshot must end before the first record that has a position.
+  restored_end_ = TailPosition{reset->offset, last_epoch_};
+  reset->offset = *first;
+  snapshot_end_.reset();
+  next_ = first;
+  last_epoch_.reset();
+  delivered_ = TailPosition{*first, std::nullopt};
+  preceding_.emplace_back(*reset);
+  preceding_.emplace_back(TailSnapshotEnd(*first, topic_id_));
+}
+
 void TailCursor::StreamEnded() {
-  if (!spec_.until_high_watermark || done_ || snapshot_end_.has_value()) return;
+  if (!spec_.until_high_watermark || done_) return;
+  if (snapshot_end_.has_value() || held_reset_.has_value()) return;
   // The node may know a lower high watermark than the node of the first stream. Then its stream
   // ended too early.
   done_ =
@@ -168,16 +213,12 @@ std::optional<TailEvent> TailCursor::AcceptRecords(v1::TailResponse::Records mes
   const auto next = ValidOffset(message.has_next_offset(), message.next_offset());
   if (next.has_value() && !done_) AdvanceTo(*next, message_epoch_);
   if (event.records.empty()) return std::nullopt;
-  restored_.reset();
-  if (wants_positions_ && next.has_value()) {
-    const TailRecord& last = event.records.back();
-    restored_ = TailPosition{last.offset + 1, ValidEpoch(last.leader_epoch.value())};
-  }
   event.next_offset = *next_offset();
   event.topic_id = topic_id_;
   event.in_snapshot = snapshot_end_.has_value();
   event.last_epoch = last_epoch();
-  event.cut = event.cut && !event.in_snapshot && *next_ == event.records.back().offset + 1 &&
+  event.cut = event.cut && !event.in_snapshot && !restored_end_.has_value() &&
+              *next_ == event.records.back().offset + 1 &&
               next_->value() < message.high_watermark();
   return event;
 }
@@ -198,10 +239,17 @@ void TailCursor::TakeBatch(v1::RecordBatch* batch, TailRecords* out) {
 }
 
 std::optional<TailEvent> TailCursor::AcceptSnapshotEnd() {
+  if (const std::optional<TailPosition> end = std::exchange(restored_end_, std::nullopt)) {
+    AdvanceTo(end->offset, end->epoch);
+    TailProgress event;
+    event.high_watermark = stream_high_watermark_;
+    event.next_offset = next_;
+    event.topic_id = topic_id_;
+    event.last_epoch = last_epoch_;
+    return event;
+  }
   if (!snapshot_end_.has_value()) return std::nullopt;
   delivered_.reset();
-  restored_.reset();
-  wants_positions_ = false;
   AdvanceTo(*std::exchange(snapshot_end_, std::nullopt), last_epoch_);
   return TailSnapshotEnd{*next_, topic_id_, last_epoch_};
 }
@@ -230,7 +278,7 @@ std::optional<TailEvent> TailCursor::AcceptProgress(const v1::TailResponse::Prog
   return event;
 }
 
-std::optional<TailEvent> TailCursor::AcceptReset(const v1::TailResponse::Reset& message) {
+std::optional<TailReset> TailCursor::AcceptReset(const v1::TailResponse::Reset& message) {
   const auto& snapshot = message.snapshot();
   const auto offset = message.has_snapshot()
                           ? ValidOffset(snapshot.has_end_offset(), snapshot.end_offset())
@@ -238,9 +286,7 @@ std::optional<TailEvent> TailCursor::AcceptReset(const v1::TailResponse::Reset& 
   if (!offset.has_value()) return std::nullopt;
   TailReset event{message.has_snapshot(), *offset};
   last_epoch_ = message_epoch_;
-  restored_.reset();
-  wants_positions_ = event.snapshot && message.kind() == v1::SNAPSHOT_KIND_RESTORED &&
-                     AsksForRestoredOffsets(spec_);
+  restored_end_.reset();
   if (event.snapshot) {
     event.kind = message.kind();
     event.size_bytes = message.size_bytes();
@@ -278,6 +324,8 @@ void TailCursor::AdvanceTo(Offset offset, std::optional<Epoch> epoch) {
 bool TailDelivery::Accept(v1::TailResponse response, std::function<void()> on_room) {
   const size_t bytes = response.SpaceUsedLong();
   std::optional<TailEvent> event = cursor.Accept(std::move(response));
+  // These events are small, so they may exceed the receiver's limit.
+  for (TailEvent& preceding : cursor.TakePreceding()) Give(std::move(preceding));
   const bool room = !event.has_value() || Give(std::move(*event), bytes, std::move(on_room));
   TellReplayed();
   return room;

@@ -16,6 +16,8 @@
 //   6. All streams read the same topic id.
 //   7. A new stream names the epoch of the position, so its node can tell if records were lost.
 //   8. A recovery that gives up only records of the system does not end the tail.
+//   9. No event inside a snapshot has a position. Restored records that have positions follow an
+//      empty snapshot, as records of the log.
 //
 // Thread: a plain value of one tail.
 
@@ -47,6 +49,9 @@ class TailCursor {
   // Takes a message of the stream that was opened with the last NextRequest. Empty if it holds
   // nothing new.
   std::optional<TailEvent> Accept(v1::TailResponse response);
+  // The events that precede the result of the last Accept. The reset of a restored topic comes this
+  // way, because only the message after it shows where its snapshot ends.
+  std::vector<TailEvent> TakePreceding() { return std::exchange(preceding_, {}); }
 
   // The stream has ended without an error. If done() is false after this call, a node has ended its
   // stream too early: open the next one.
@@ -80,13 +85,10 @@ class TailCursor {
   bool done() const { return done_; }
 
   // The next offset to read; empty while the tail has only "latest" or "earliest" as its start.
-  std::optional<Offset> next_offset() const {
-    return restored_.has_value() ? restored_->offset : next_;
-  }
+  std::optional<Offset> next_offset() const { return next_; }
 
   // The epoch that belongs to next_offset(); empty if it is not known.
   std::optional<Epoch> last_epoch() const {
-    if (restored_.has_value()) return restored_->epoch;
     return snapshot_end_.has_value() ? std::nullopt : last_epoch_;
   }
 
@@ -96,10 +98,12 @@ class TailCursor {
   const std::optional<Error>& failure() const { return failure_; }
 
  private:
+  // Applies `held_reset_` if the message belongs to the content or the end of its snapshot.
+  void ReleaseReset(const v1::TailResponse& next);
   std::optional<TailEvent> AcceptSnapshotEnd();
   std::optional<TailEvent> AcceptRecords(v1::TailResponse::Records message);
   std::optional<TailEvent> AcceptProgress(const v1::TailResponse::Progress& message);
-  std::optional<TailEvent> AcceptReset(const v1::TailResponse::Reset& message);
+  std::optional<TailReset> AcceptReset(const v1::TailResponse::Reset& message);
   // Moves the wanted records of one batch to `out`.
   void TakeBatch(v1::RecordBatch* batch, TailRecords* out);
   void NoteHighWatermark(std::optional<Offset> high_watermark);
@@ -128,11 +132,11 @@ class TailCursor {
   // Inside a snapshot: its end, and the token of the last message.
   std::optional<Offset> snapshot_end_;
   std::string resume_token_;
-  // The snapshot holds restored records, whose positions the tail has asked for.
-  bool wants_positions_ = false;
-  // Inside such a snapshot: the position behind the last delivered record, if its node has told
-  // one.
-  std::optional<TailPosition> restored_;
+  // The reset of a restored topic, until ReleaseReset. It has not changed the position yet.
+  std::optional<v1::TailResponse> held_reset_;
+  // While the current stream's snapshot is delivered as records of the log: the position after it.
+  std::optional<TailPosition> restored_end_;
+  std::vector<TailEvent> preceding_;
 };
 
 // Passes the events of a cursor to the tail's receiver. TailFlow and TailMux share it, so they

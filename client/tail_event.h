@@ -36,8 +36,7 @@ struct TailRecords {
   // Store it with the offset, for TailSpec::topic_id. Empty if no server has told it.
   std::optional<uint64_t> topic_id = {};
   // True: the records are a part of a snapshot. `next_offset` is then 0, here and in all other
-  // events, because a reader that starts again needs the whole snapshot. The exception are restored
-  // records, see TailSpec::restored_offsets.
+  // events, because a reader that starts again needs the whole snapshot.
   bool in_snapshot = false;
   // Store it with the offset, for TailSpec::last_epoch. Empty if no server has told it.
   std::optional<Epoch> last_epoch = {};

@@ -70,8 +70,9 @@ struct TailSpec {
   // `start`. If a recovery has given up only the records between the two, such as those of
   // elections, the tail goes on from here instead of failing.
   std::optional<TailPosition> last_used = {};
-  // True: records that a restore has brought back have positions, unless the topic is compacted. To
-  // start at one of them, `topic_id` must name the restored topic. False: they are only a snapshot.
+  // True: records that a restore has brought back have positions, unless the topic is compacted.
+  // They then follow an empty snapshot that ends at the first of them. To start at one of them,
+  // `topic_id` must name the restored topic. False: they are only a snapshot.
   bool restored_offsets = true;
 };
 

@@ -33,7 +33,7 @@ void BatchQueue::Accept(TailEvent event) {
 }
 
 void BatchQueue::AcceptRecords(TailRecords& event) {
-  if (event.in_snapshot && event.next_offset == Offset(0)) {
+  if (event.in_snapshot) {
     failure_ = ClientError(google::rpc::FAILED_PRECONDITION,
                            "the log begins with a snapshot whose records have no positions; "
                            "restored records have them from quorumd 0.8.0 on");

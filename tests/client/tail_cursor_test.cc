@@ -3,8 +3,14 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <functional>
+#include <optional>
+#include <string>
 #include <utility>
+#include <variant>
 #include <vector>
+
+#include "absl/strings/str_cat.h"
 
 namespace quorum::client {
 namespace {
@@ -407,32 +413,67 @@ TEST(TailCursorTest, RestoredOffsets_AreAskedForExceptAtABareOffset) {
   EXPECT_FALSE(TailCursor(spec).NextRequest().restored_offsets());
 }
 
-TEST(TailCursorTest, RestoredRecords_HavePositionsButResumeByTheirToken) {
+// The events that a receiver gets for these messages, each with the position that it names.
+std::vector<std::string> DeliveredFor(const std::vector<v1::TailResponse>& messages) {
+  std::vector<std::string> shown;
+  const auto show = [&shown](const char* kind, std::optional<Offset> offset) {
+    shown.push_back(absl::StrCat(kind, " ", offset.value_or(Offset(-1)).value()));
+  };
+  TailDelivery tail(SpecFrom(TailFromEarliest{}),
+                    [&show](TailEvent event, size_t, const std::function<void()>&) {
+                      if (const auto* reset = std::get_if<TailReset>(&event))
+                        show("reset", reset->offset);
+                      if (const auto* end = std::get_if<TailSnapshotEnd>(&event))
+                        show("end", end->next_offset);
+                      if (const auto* news = std::get_if<TailProgress>(&event))
+                        show("progress", news->next_offset);
+                      if (std::holds_alternative<TailSnapshotPiece>(event))
+                        shown.emplace_back("piece");
+                      if (const auto* records = std::get_if<TailRecords>(&event)) {
+                        show(records->in_snapshot ? "snapshot" : "log", records->next_offset);
+                      }
+                      return true;
+                    });
+  for (const v1::TailResponse& message : messages) tail.Accept(message, nullptr);
+  return shown;
+}
+
+TEST(TailCursorTest, RestoredRecordsWithPositions_FollowAnEmptySnapshot) {
+  EXPECT_THAT(
+      DeliveredFor({RestoredReset(), Progress(60, {}), Records(7, 8), Records(20, 21),
+                    SnapshotEnd(), Records(51, 52)}),
+      ElementsAre("progress -1", "reset 7", "end 7", "log 9", "log 22", "progress 50", "log 53"));
+}
+
+TEST(TailCursorTest, RestoredSnapshotWithoutPositions_NamesNoneBeforeItsEnd) {
+  v1::TailResponse bare = Records(5, 6);
+  bare.mutable_records()->clear_next_offset();
+  EXPECT_THAT(DeliveredFor({RestoredReset(), bare, Records(7, 8), SnapshotEnd()}),
+              ElementsAre("reset 50", "snapshot 0", "snapshot 0", "end 50"));
+  v1::TailResponse piece;
+  piece.mutable_snapshot_piece()->set_data("x");
+  EXPECT_THAT(DeliveredFor({RestoredReset(), piece, Records(7, 8), SnapshotEnd()}),
+              ElementsAre("reset 50", "piece", "snapshot 0", "end 50"));
+  EXPECT_THAT(DeliveredFor({RestoredReset(), RestoredReset(), SnapshotEnd()}),
+              ElementsAre("reset 50", "end 50"));
+}
+
+TEST(TailCursorTest, RestoredRecordsWithPositions_ResumeAtTheirOffset) {
   TailCursor cursor(SpecFrom(TailFromEarliest{}));
   (void)cursor.Accept(RestoredReset());
-  v1::TailResponse records = Records(7, 8);
+  EXPECT_TRUE(cursor.NextRequest().earliest()) << "the reader has not seen the reset";
+  (void)cursor.Accept(RestoredReset());
+  v1::TailResponse records = Records(7, 8, 60);
   records.set_resume_token("b");
   records.set_last_epoch(4);
-  const TailRecords event = std::get<TailRecords>(*cursor.Accept(records));
-  EXPECT_TRUE(event.in_snapshot);
-  EXPECT_EQ(event.next_offset, Offset(9));
-  EXPECT_EQ(event.last_epoch, Epoch(4));
-  EXPECT_EQ(std::get<TailProgress>(*cursor.Accept(Progress(60, {}))).next_offset, Offset(9));
-  EXPECT_EQ(std::get<TailEnd>(cursor.LastEvent(nullptr)).next_offset, Offset(9));
-  EXPECT_EQ(cursor.NextRequest().resume_token(), "b");
-  EXPECT_EQ(cursor.NextRequest().last_epoch(), 9);
+  EXPECT_FALSE(std::get<TailRecords>(*cursor.Accept(records)).cut);
+  const v1::TailRequest request = TailCursor(cursor).NextRequest();
+  EXPECT_EQ(request.offset(), 9);
+  EXPECT_EQ(request.last_epoch(), 4);
+  EXPECT_TRUE(request.restored_offsets());
   (void)cursor.Accept(SnapshotEnd());
   EXPECT_EQ(cursor.next_offset(), Offset(50));
   EXPECT_EQ(cursor.last_epoch(), Epoch(9));
-}
-
-TEST(TailCursorTest, RestoredRecordsOfAnOlderNode_HaveNoPosition) {
-  TailCursor cursor(SpecFrom(TailFromEarliest{}));
-  (void)cursor.Accept(RestoredReset());
-  (void)cursor.Accept(Records(5, 6));
-  v1::TailResponse records = Records(7, 8);
-  records.mutable_records()->clear_next_offset();
-  EXPECT_EQ(std::get<TailRecords>(*cursor.Accept(records)).next_offset, Offset(0));
 }
 
 }  // namespace
