@@ -19,6 +19,7 @@
 #include "client/quorumctl/backup/backup_series.h"
 #include "client/quorumctl/backup/backup_tar.h"
 #include "client/quorumctl/cli/file.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "service/base/backup/tar_writer.h"
 #include "service/base/system_clock.h"
 
@@ -214,7 +215,7 @@ ExitCode BackupSource::Open(const std::string& verb, const std::vector<std::stri
   if (missing.empty()) return ExitCode::kDone;
   return session.Abort(ExitCode::kNotFound, verb, "the backup has no topic " + *missing.begin(),
                        manifest.lacks_topics ? "name the directory of an older backup with --from"
-                                             : "see its topics: quorumctl verify " + path);
+                                             : "see its topics: " + Suggest("verify", {path}));
 }
 
 }  // namespace quorum::client::quorumctl

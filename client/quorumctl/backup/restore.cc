@@ -537,7 +537,7 @@ ExitCode Restore::Run(Session& session) {
   format_level = cluster.value().format_level();
   if (after_epoch > Epoch(0) && !LevelAllows(format_level, Feature::kRestoreAfterEpoch)) {
     return session.Abort(ExitCode::kRefused, "restore", "--after-epoch needs format level 3",
-                         "upgrade quorumd on all nodes, then run quorumctl cluster upgrade");
+                         "upgrade quorumd on all nodes, then run: quorumctl cluster upgrade");
   }
   for (const CheckedTopic& topic : checked) {
     if (const auto code = RefuseSettings(*this, topic, session)) return *code;

@@ -11,6 +11,7 @@
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/paced_reader.h"
 #include "client/quorumctl/cli/file.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/read.h"
 #include "client/upload.h"
@@ -139,7 +140,7 @@ Result<SnapshotFacts> Download(const PartitionName& partition, const Session& se
 ExitCode SnapshotUpload::Run(Session& session) {
   const std::string name = partition.ToString();
   const std::string what = absl::StrCat("upload a snapshot of ", name);
-  const std::string look = absl::StrCat("quorumctl quorum describe ", name);
+  const std::string look = Suggest("quorum describe", {name});
   const Result<File> file = File::Open(path, File::Mode::kRead);
   if (!file.ok()) return session.GiveUp(what, file.error(), "name a readable file with --from");
   const Result<ProducerIdentity> producer = IdentityOf(*this, session);
@@ -199,7 +200,7 @@ struct SnapshotDownload : Command {
       const ExitCode code = error->code == google::rpc::NOT_FOUND
                                 ? ExitCode::kNotFound
                                 : ExitCodeOf(CallKind::kRead, *error);
-      return session.Report(what, *error, code, absl::StrCat("quorumctl quorum describe ", name));
+      return session.Report(what, *error, code, Suggest("quorum describe", {name}));
     }
     Tell("downloaded", partition, facts.value(), session);
     return ExitCode::kDone;

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/contexts.h"
 #include "client/quorumctl/cli/file.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
 #include "service/base/text/shown.h"
@@ -88,7 +89,7 @@ absl::StatusOr<std::string> ContextVerb::Change(Contexts* contexts) const {
     return absl::StrCat("context ", name, " is set",
                         contexts->current == name
                             ? ", and is the current one"
-                            : "; switch to it with quorumctl context use " + name);
+                            : "; to switch to it, run: " + Suggest("context use", {name}));
   }
   if (const auto found = contexts->Find(name); !found.ok()) return found.status();
   if (action == Action::kUse) {

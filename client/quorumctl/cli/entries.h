@@ -13,6 +13,7 @@
 #include "client/quorumctl/cli/arguments.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/session.h"
+#include "client/quorumctl/cli/suggestion.h"
 
 namespace quorum::client::quorumctl {
 
@@ -42,7 +43,7 @@ ExitCode EntriesCode(const std::string& what, const Topic& topic, const Session&
     if (!error.has_value()) continue;
     const std::string name = absl::StrCat(topic.topic(), ":", partition.partition());
     return session.Fail(CallKind::kRead, absl::StrCat(what, " ", name), *error,
-                        absl::StrCat("quorumctl quorum describe ", name, " --stale-ok"));
+                        Suggest("quorum describe", {name}, {"--stale-ok"}));
   }
   return ExitCode::kDone;
 }

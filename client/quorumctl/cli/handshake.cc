@@ -138,8 +138,7 @@ std::optional<HandshakeFailure> FaultAt(const std::string& address, Credentials*
   return HandshakeFailure{
       absl::StrCat(address, " refuses the client certificate ", files.PathOf(tls::kCertificateFile),
                    ", probably because it does not trust its CA"),
-      "quorumctl certs check " + ShellQuote(files.directory) +
-          " shows the certificate; compare its CA with the node's"};
+      "compare the certificate's CA with the node's: " + Suggest("certs check", {files.directory})};
 }
 
 }  // namespace

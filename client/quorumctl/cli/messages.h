@@ -9,6 +9,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "client/quorumctl/cli/suggestion.h"
 
 namespace quorum::client::quorumctl {
 
@@ -23,12 +24,11 @@ inline std::string Coloured(const std::string& text, Colour colour, bool on) {
 
 // For a partition whose snapshot no replica has.
 inline std::string LostSnapshotAdvice(const std::string& topic) {
-  return absl::StrCat(
-      "stop no node, because its memory may hold the last copy of the keys. Save them "
-      "with quorumctl list ",
-      topic,
-      " -o json, then create the topic again and use "
-      "quorumctl import; a topic without keys needs a backup");
+  return "stop no node, because its memory may hold the last copy of the keys. A topic without "
+         "keys "
+         "needs a backup. Save the keys, create the topic again, and use quorumctl import. To save "
+         "them, run: " +
+         Suggest("list", {topic}, {"-o json"});
 }
 
 // Makes a sentence safe for one line of a terminal, whichever parts of it come from a user or a

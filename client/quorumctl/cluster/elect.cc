@@ -10,6 +10,7 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/json.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 
 namespace quorum::client::quorumctl {
@@ -118,7 +119,7 @@ void TellLeader(const PartitionName& partition, Json json, const std::optional<L
 
 ExitCode FailElection(const PartitionName& partition, const Error& error, const Session& session) {
   return session.Fail(CallKind::kChange, "elect a leader of " + partition.ToString(), error,
-                      "quorumctl quorum describe " + partition.ToString());
+                      Suggest("quorum describe", {partition.ToString()}));
 }
 
 // Explains the first partition that its preferred replica does not lead. kDone if there is none.

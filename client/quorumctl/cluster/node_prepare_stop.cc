@@ -17,6 +17,7 @@
 #include "client/quorumctl/cli/handshake.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/node_views.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cli/waiting.h"
 #include "client/quorumctl/cluster/probes.h"
@@ -239,8 +240,8 @@ class StopPreparation {
     if (!drains_) return;
     const auto ended = session_.admin.DrainNode(NodeId(self_), Drain::kCancel, waiting_.Call());
     if (ended.ok()) return;
-    session_.Warn(absl::StrCat("the node may still be draining; run quorumctl node drain ", self_,
-                               " --cancel if it returns"));
+    session_.Warn("the node may still be draining; if it returns, run: " +
+                  Suggest("node drain", {absl::StrCat(self_)}, {"--cancel"}));
   }
 
   const int32_t self_;

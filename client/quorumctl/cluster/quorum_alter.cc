@@ -14,6 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "client/quorumctl/cli/disk_space.h"
 #include "client/quorumctl/cli/entries.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cluster/moves.h"
 
@@ -119,7 +120,7 @@ std::vector<int32_t> IdsOf(const Replicas& replicas) {
 }
 
 std::string LookAtMoves(const Target& target) {
-  return absl::StrCat("quorumctl quorum describe ", target.ToString());
+  return Suggest("quorum describe", {target.ToString()});
 }
 
 // The partitions of a target before a change.

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 
 namespace quorum::client::quorumctl {
@@ -37,7 +38,7 @@ struct ReplicaRefill : Command {
     const auto result = session.admin.RefillReplica(partition, node, session.Call());
     if (!result.ok()) {
       return session.Fail(CallKind::kChange, what, result.error(),
-                          "quorumctl quorum describe " + name);
+                          Suggest("quorum describe", {name}));
     }
     return session.Done(
         {{"topic", partition.topic}, {"partition", partition.index}, {"nodeId", node.value()}},

@@ -3,16 +3,20 @@
 
 #include <algorithm>
 #include <chrono>
+#include <future>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/get.h"
 #include "client/kv.h"
 #include "client/quorumctl/cli/stop_signals.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/keys/key_command.h"
 #include "client/quorumctl/lead/job.h"
 #include "client/quorumctl/lead/supervised_command.h"
+#include "service/base/ids.h"
 #include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
@@ -77,6 +81,56 @@ struct LockCommand : Command {
 // How often a wait looks for a signal.
 constexpr Duration kLockLook = std::chrono::milliseconds(50);
 
+// KV::Lock outlasts any outage in silence once it has seen the lock taken. So a waiter reads the
+// key now and then. A lock that others hold gets no warning, because cron would mail it.
+class BlockedLockNotices {
+ public:
+  BlockedLockNotices(const LockCommand& command, const Session& session, std::string what)
+      : command_(command), session_(session), what_(std::move(what)) {}
+
+  // Call it often. It does not block.
+  void Poll() {
+    if (read_.valid()) {
+      if (read_.wait_for(Duration(0)) != std::future_status::timeout) Judge(read_.get());
+    } else if (const MonoTime now = SystemClock().Now(); now >= next_read_) {
+      next_read_ = now + kReadInterval;
+      // If the process may start no more threads, the next Poll makes the call itself.
+      read_ = std::async(std::launch::async | std::launch::deferred, [this] {
+        return GetKey(session_.client, {command_.target.topic, command_.key},
+                      CallOptions{kReadTime, nullptr});
+      });
+    }
+  }
+
+ private:
+  static constexpr Duration kReadInterval = std::chrono::seconds(5);
+  static constexpr Duration kReadTime = std::chrono::seconds(2);
+
+  // A warning takes two reads, because one may meet an election or the gap between two holders.
+  void Judge(const Result<KeyState>& state) {
+    if (state.ok()) {
+      const Offset end = state.value().next_offset;
+      const bool has_grown = std::exchange(log_end_, end) != end;
+      if (state.value().value.has_value() || has_grown) bad_reads_ = 0;
+      if (state.value().value.has_value()) return;
+    }
+    if (++bad_reads_ % 2 != 0) return;
+    const std::string cause =
+        state.ok() ? "it is free, but nothing is written; find the cause: quorumctl doctor"
+                   : WhyLine(state.error());
+    session_.Warn(absl::StrCat(what_, " is blocked: ", cause));
+  }
+
+  const LockCommand& command_;
+  const Session& session_;
+  const std::string what_;
+  MonoTime next_read_ = SystemClock().Now() + kReadInterval;
+  Offset log_end_ = Offset(0);
+  int bad_reads_ = 0;
+  // Declared last, because its destructor waits for the call.
+  std::future<Result<KeyState>> read_;
+};
+
 class LockRun {
  public:
   LockRun(const LockCommand& command, const Session& session, const StopSignals& signals)
@@ -89,7 +143,11 @@ class LockRun {
     LockOptions options;
     options.ttl = command_.ttl;
     options.wait_max = command_.job.give_up_after;
-    options.cancelled = [this] { return signals_.came(); };
+    BlockedLockNotices notices(command_, session_, what());
+    options.cancelled = [this, &notices] {
+      notices.Poll();
+      return signals_.came();
+    };
     // Cron would send any output as a mail.
     if (session_.streams.err_is_terminal) {
       options.on_wait = [this](const std::string& holder) {

@@ -60,11 +60,12 @@ struct UndoCommand : KeyOrPrefixCommand {
   }
   ExitCode Run(Session& session) override;
 
-  // The arguments that select the keys, for a shell.
-  std::string Selection() const {
-    if (all) return target.ToString() + " --all";
-    return absl::StrCat(target.ToString(),
-                        by_prefix() ? " --prefix=" : " --key=", ShellQuote(*key));
+  // The command that undoes `other` for the same keys.
+  std::string CommandFor(const UndoPeriod& other) const {
+    const std::string keys = all ? "--all" : (by_prefix() ? "--prefix=" : "--key=") + *key;
+    return Suggest("undo", {target.ToString()},
+                   {keys, "--since=" + text::FormatTime(other.since_ms),
+                    "--until=" + text::FormatTime(other.until_ms)});
   }
 };
 
@@ -212,18 +213,18 @@ class Undo {
     if (batches_.written() == 0) return batches_.Fail(what_, command_.target);
     session_.Explain(absl::StrCat(what_, ": stopped after ", batches_.written(), " keys"), error,
                      "run the command again with " + times_);
-    session_.Note(absl::StrCat(
-        "to reverse this part, find the times of its writes: quorumctl history ",
-        command_.target.ToString(), " --since=", text::FormatTime(scanned_.scanned_at_ms)));
+    session_.Note("to reverse this part, find the times of its writes: " +
+                  Suggest("history", {command_.target.ToString()},
+                          {"--since=" + text::FormatTime(scanned_.scanned_at_ms)}));
     return ExitCode::kUnknown;
   }
 
   void Summarize() const {
     if (restored_ + deleted_ + kept_ == 0) {
       session_.Note(
-          absl::StrCat("quorumctl: no selected key differs from its state before --since; see the "
-                       "times of the writes: quorumctl history ",
-                       command_.target.ToString()));
+          "quorumctl: no selected key differs from its state before --since; see the times of the "
+          "writes: " +
+          Suggest("history", {command_.target.ToString()}));
     }
     Json json{{"restored", absl::StrCat(restored_)},
               {"deleted", absl::StrCat(deleted_)},
@@ -287,9 +288,8 @@ class Undo {
           return true;
         });
     if (error.has_value() || !written_.empty()) {
-      return session_.Note(
-          "to reverse this undo, find the times of its writes: quorumctl history " +
-          command_.target.ToString());
+      return session_.Note("to reverse this undo, find the times of its writes: " +
+                           Suggest("history", {command_.target.ToString()}));
     }
     const auto others = std::count_if(others_ms.begin(), others_ms.end(), [&own](int64_t time_ms) {
       return time_ms >= own.since_ms && time_ms < own.until_ms;
@@ -297,7 +297,7 @@ class Undo {
     session_.Note(absl::StrCat(
         "to reverse this undo",
         others == 0 ? "" : absl::StrCat(", but also ", others, " of the other writers' writes"),
-        ": quorumctl undo ", command_.Selection(), " ", own.ToString()));
+        ": ", command_.CommandFor(own)));
   }
 
   const UndoCommand& command_;

@@ -7,6 +7,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/get.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "service/base/overloaded.h"
 
 namespace quorum::client::quorumctl {
@@ -210,13 +211,13 @@ void AppendReport::Explain(const Failure& failure) {
   const bool read_back = code == ExitCode::kUnknown ||
                          error.reason == v1::ERROR_REASON_OFFSET_MISMATCH ||
                          error.reason == v1::ERROR_REASON_PRODUCER_FENCED;
-  const std::string look = read_back ? absl::StrCat("quorumctl tail ", partition, " --until-end")
-                                     : absl::StrCat("quorumctl quorum describe ", partition);
+  const std::string look = read_back ? Suggest("tail", {partition}, {"--until-end"})
+                                     : Suggest("quorum describe", {partition});
   const std::string what = absl::StrCat("append to ", partition);
   if (code == ExitCode::kRefused && command_.same_keys && IsConflict(Refused{error})) {
-    session_.Explain(
-        what + ": refused, nothing was changed", WhyLine(error),
-        absl::StrCat("read the key, and decide again: quorumctl get ", partition, " KEY -o json"));
+    session_.Explain(what + ": refused, nothing was changed", WhyLine(error),
+                     "read the key, and decide again: " +
+                         Suggest("get", {partition, command_.key.value_or("")}, {"-o json"}));
     return;
   }
   if (facts.first_line == 0) {

@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "client/quorumctl/cli/json.h"
-#include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
@@ -126,14 +126,14 @@ void LogPrinter::NoteBeyondEnd(Offset high_watermark) const {
 
 void LogPrinter::NoteUploadedSnapshot() {
   if (std::exchange(told_piece_, true)) return;
-  Note(absl::StrCat("the uploaded bytes are not shown: quorumctl snapshot download ",
-                    partition_.ToString(), " --to=FILE"));
+  Note("the uploaded bytes are not shown: " +
+       Suggest("snapshot download", {partition_.ToString()}, {"--to=FILE"}));
 }
 
 void LogPrinter::Note(const std::string& text) const {
   session_.ClearProgress();
   if (!command_.target.partition.has_value()) session_.streams.err << partition_.ToString() << ": ";
-  session_.streams.err << MessageLine(text) << "\n";
+  session_.streams.err << session_.Message(text) << "\n";
 }
 
 }  // namespace quorum::client::quorumctl

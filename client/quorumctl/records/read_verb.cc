@@ -2,6 +2,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/records/log_printer.h"
 #include "client/quorumctl/records/reading.h"
 #include "client/read.h"
@@ -44,7 +45,7 @@ struct ReadRange : RecordReadCommand {
       Result<v1::ReadResponse> result = ReadLog(session.client, spec, session.Call());
       if (!result.ok()) {
         return session.Fail(CallKind::kRead, absl::StrCat("read ", name), result.error(),
-                            absl::StrCat("quorumctl offsets ", name));
+                            Suggest("offsets", {name}));
       }
       v1::ReadResponse& page = result.value();
       if (page.has_snapshot_begin()) {

@@ -152,7 +152,7 @@ ExitCode ShowTable::Run(Session& session) {
   const std::string all_keys = Suggest("table", {target.ToString()});
   const auto fail = [&](const Error& error) {
     return session.Fail(CallKind::kRead, what, error,
-                        "quorumctl quorum describe " + target.ToString());
+                        Suggest("quorum describe", {target.ToString()}));
   };
   if (only_key.has_value() && !target.partition.has_value()) {
     const Result<Topic> topic = session.admin.DescribeTopic(target.topic, session.Call());

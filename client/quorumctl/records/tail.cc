@@ -17,6 +17,7 @@
 #include "client/quorumctl/cli/complete_since.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/records/catch_up_limiter.h"
 #include "client/quorumctl/records/growth_watch.h"
 #include "client/quorumctl/records/log_printer.h"
@@ -365,7 +366,7 @@ class TailRun {
 
   ExitCode Fail(const std::string& name, const Error& error) const {
     return session_.Fail(CallKind::kRead, absl::StrCat("tail ", name), error,
-                         absl::StrCat("quorumctl offsets ", name));
+                         Suggest("offsets", {name}));
   }
 
   void RestartSilence() {
@@ -397,7 +398,7 @@ class TailRun {
     const std::string name = command_.target.ToString();
     session_.Explain(absl::StrCat("tail ", name, ": ended by --timeout"),
                      "no record arrived in that time",
-                     absl::StrCat("see where the log ends: quorumctl offsets ", name));
+                     "see where the log ends: " + Suggest("offsets", {name}));
     return ExitCode::kUnreachable;
   }
 

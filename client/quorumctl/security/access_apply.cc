@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
 #include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/security/access_changes.h"
 
 namespace quorum::client::quorumctl {
@@ -111,7 +112,7 @@ ExitCode AccessApply::Run(Session& session) {
   }
   for (const v1::StaticToken& token : wanted.tokens()) {
     if (HasToken(present.value(), token.name())) continue;
-    session.Warn("a file cannot restore a token; run quorumctl token create " + token.name());
+    session.Warn("a file cannot restore a token; run: " + Suggest("token create", {token.name()}));
   }
   return code;
 }

@@ -140,7 +140,7 @@ ExitCode CertsCheck::Run(Session& session) {
   }
   WarnOfDueFiles(*checked, session);
   if (tls::IsKeyWorldReadable(*files)) {
-    session.Warn("the private key is world-readable; run chmod 600 " +
+    session.Warn("the private key is world-readable; run chmod 600 -- " +
                  ShellQuote(files->PathOf(tls::kKeyFile)));
   }
   if (guessed && use == "client-port") {

@@ -9,6 +9,7 @@
 #include "client/partitioner.h"
 #include "client/quorumctl/cli/disk_space.h"
 #include "client/quorumctl/cli/entries.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/topics/topic_settings.h"
 #include "client/read.h"
@@ -115,7 +116,7 @@ struct TopicAlter : Command {
 
   ExitCode AddPartitions(const Session& session) const {
     const std::string what = "alter topic " + name;
-    const std::string look = "quorumctl topic describe " + name;
+    const std::string look = Suggest("topic describe", {name});
     const Result<Topic> before = session.admin.DescribeTopic(name, session.Call());
     if (!before.ok()) return session.Fail(CallKind::kRead, what, before.error(), look);
     const Topic& topic = before.value();

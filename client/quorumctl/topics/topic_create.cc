@@ -1,6 +1,7 @@
 #include <cstdint>
 
 #include "absl/strings/str_format.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/topics/topic_settings.h"
 #include "service/base/topics/topic_config.h"
@@ -48,14 +49,12 @@ struct TopicCreate : Command {
     if (!spec.replicas.has_value() && topic.replica_count() < kReplicasWanted) {
       session.Note(absl::StrFormat(
           "quorumctl: fewer than three nodes are live, so the topic has only %d of three replicas. "
-          "When more nodes have joined, run quorumctl topic alter %s --replicas=3",
-          topic.replica_count(), topic.name()));
+          "When more nodes have joined, run: %s",
+          topic.replica_count(), Suggest("topic alter", {topic.name()}, {"--replicas=3"})));
     }
     if (keys && session.streams.err_is_terminal && spec.config.count("history.ms") == 0) {
-      session.Note(
-          absl::StrFormat("quorumctl: to be able to undo mistakes, run quorumctl topic alter %s "
-                          "--config=history.ms=1d",
-                          topic.name()));
+      session.Note("quorumctl: to be able to undo mistakes, run: " +
+                   Suggest("topic alter", {topic.name()}, {"--config=history.ms=1d"}));
     }
     return session.Done(
         ToJson(topic),

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/disk_space.h"
 #include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "service/base/text/quantities.h"
 
 namespace quorum::client::quorumctl {
@@ -72,7 +73,7 @@ ExitCode FailSettings(const std::string& action, const std::string& topic, const
                       const TopicConfig& settings, const Session& session) {
   const ExitCode code = ExitCodeOf(CallKind::kChange, error);
   return session.Report(
-      absl::StrCat(action, " topic ", topic), error, code, "quorumctl topic describe " + topic,
+      absl::StrCat(action, " topic ", topic), error, code, Suggest("topic describe", {topic}),
       error.reason == v1::ERROR_REASON_INVALID_REQUEST ? UnitAdvice(settings) : "");
 }
 

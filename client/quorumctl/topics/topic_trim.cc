@@ -2,6 +2,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 
 namespace quorum::client::quorumctl {
@@ -25,7 +26,7 @@ struct TopicTrim : Command {
     const Result<Offset> result = session.admin.Trim(partition, before, topic_id, session.Call());
     if (!result.ok()) {
       return session.Fail(CallKind::kChange, "trim " + name, result.error(),
-                          "quorumctl offsets " + name);
+                          Suggest("offsets", {name}));
     }
     const std::string earliest = absl::StrCat(result.value().value());
     return session.Done(

@@ -3,6 +3,7 @@
 usage: quorumctl_lock_test.py QUORUMD QUORUMCTL
 """
 
+import select
 import signal
 import subprocess
 from pathlib import Path
@@ -190,7 +191,7 @@ class FaultTest(LockCase):
     def test_an_outage_ends_the_holder_and_a_waiter_outlasts_it(self):
         holder = self.lock(HASTY, STUBBORN)
         (job,) = self.jobs(1)
-        self.lock(f"{HASTY} --timeout=2s")
+        waiter = self.lock(f"{HASTY} --timeout=2s")
         self.ends(self.lock("--give-up-after=1s"), 5)
         for node in (1, 2, 3):
             self.cluster.kill(node)
@@ -198,6 +199,8 @@ class FaultTest(LockCase):
         self.ends(holder, 6)
         self.assertFalse(job.runs())
         self.ends(self.lock("--timeout=2s"), 4)
+        self.assertTrue(select.select([waiter.stderr], [], [], WAIT_SECONDS)[0], "it is silent")
+        self.assertIn(f"lock job in {self.topic} is blocked: ", waiter.stderr.readline())
         self.cluster.start()
         self.assertGreater(self.jobs(2)[1].token, job.token)
 
