@@ -35,31 +35,42 @@ Examples:
   quorumctl backup --all --into=nightly --keep=7
   quorumctl backup --all --to=- | aws s3 cp - s3://bucket/monday.tar
 
-Each partition is copied up to one offset, which covers every append that was acknowledged before
-the backup began. After an interruption, the same command resumes. It never modifies a complete
-backup. Only the owner can read the files. A backup warns if it cannot confirm the partition count
-of a topic.
+What is copied:
+  - Each partition is copied up to one offset, which covers every append that was acknowledged
+    before the backup began.
+  - After an interruption, the same command resumes. It never modifies a complete backup.
+  - Only the owner can read the files.
+  - A backup warns if it cannot confirm the partition count of a topic.
 
---all leaves out a topic that cannot be read, saves the others, and fails. A rerun with the same
-directory adds the missing topics. In a series of --into, such a backup prunes nothing, and does not
-count toward --keep. So the series grows until you fix or delete the topic.
+Topics that fail:
+  - --all leaves out a topic that cannot be read, saves the others, and fails. A rerun with the
+    same directory adds the missing topics.
+  - In a series of --into, such a backup prunes nothing, and does not count toward --keep. So
+    the series grows until you fix or delete the topic.
 
-Paths are local: URLs, host:/path and an unexpanded ~ are refused, and remote:bucket gets a warning.
+Destinations:
+  - Paths are local: URLs, host:/path and an unexpanded ~ are refused, and remote:bucket gets a
+    warning.
+  - --to=- stages the whole backup in --temp-dir, and prints its messages to standard error. The
+    staged files are private, and are removed at exit. After SIGKILL, the next command that
+    stages a backup removes them.
+  - A stream cannot be incremental.
 
---to=- stages the whole backup in --temp-dir, and prints its messages to standard error. The staged
-files are private, and are removed at exit. After SIGKILL, the next command that stages a backup
-removes them. A stream cannot be incremental.
+Incremental backups:
+  - --base makes the backup incremental: it reads only newer records, and hard-links the files
+    of the base. The result is still a full backup, so you may delete the base.
+  - A partition is copied in full if its topic was replaced, it has a new snapshot, it lost
+    backed-up records, or the base is corrupt. Standard error says why.
 
---base makes the backup incremental: it reads only newer records, and hard-links the files of the
-base. The result is still a full backup, so you may delete the base. A partition is copied in full
-if its topic was replaced, it has a new snapshot, it lost backed-up records, or the base is corrupt.
-Standard error says why.
-
---into adds a directory named after the time in UTC, with the newest backup there as its base. An
-interrupted backup is removed. After a success, --keep removes the oldest backups of this cluster,
-and nothing else. It keeps a backup that is being read, and the last backup of a topic that ACLs may
-hide. If the volume fills up, the command verifies the newest backups, prunes, and tries once more.
-A cluster without topics gets no backup; the exit code is 0.)";
+A series of backups:
+  - --into adds a directory named after the time in UTC, with the newest backup there as its
+    base.
+  - An interrupted backup is removed.
+  - After a success, --keep removes the oldest backups of this cluster, and nothing else. It
+    keeps a backup that is being read, and the last backup of a topic that ACLs may hide.
+  - If the volume fills up, the command verifies the newest backups, prunes, and tries once
+    more.
+  - A cluster without topics gets no backup; the exit code is 0.)";
 
 struct BackupCommand : Command {
   std::vector<std::string> topics;

@@ -46,30 +46,50 @@ Examples:
   quorumctl restore orders --from=backups/monday --replace
   aws s3 cp s3://bucket/monday.tar - | quorumctl restore --all --from=-
 
-The files are verified first. Records keep their offsets, but each topic gets a new id, which fences
-the consumers and producers of the old topic. Given a directory of backup --into, the command uses
-the newest backup. quorumctl verify --help describes tar files and incomplete backups.
+What is restored:
+  - The files are verified first.
+  - Records keep their offsets, but each topic gets a new id, which fences the consumers and
+    producers of the old topic.
+  - Given a directory of backup --into, the command uses the newest backup.
+  - quorumctl verify --help describes tar files and incomplete backups.
 
-The command stops at the first topic that fails, and keeps the earlier ones. After an interruption,
-the same command resumes. After a success it changes nothing. You need --replace-id to roll back to
-the same backup again, or if the restored topic has lost a partition.
+Failures and repeats:
+  - The command stops at the first topic that fails, and keeps the earlier ones.
+  - After an interruption, the same command resumes.
+  - After a success, the command changes nothing.
+  - You need --replace-id to roll back to the same backup again, or if the restored topic has
+    lost a partition.
 
-The replication factor is that of the topic's largest assignment, unless you give --replicas. Nodes
-that are down get replicas too, if that is necessary and a majority of the replicas is on live
-nodes.
+Replicas:
+  - The replication factor is that of the topic's largest assignment, unless you give
+    --replicas.
+  - Nodes that are down get replicas too, if that is necessary and a majority of the replicas is
+    on live nodes.
 
-A backup that cannot fit on the disks is refused before anything changes. The check for disk space
-counts replaced topics and garbage as free. An upload waits up to two minutes, or for --timeout, for
-the nodes to free that space.
+Disk space:
+  - A backup that cannot fit on the disks is refused before anything changes.
+  - The check for disk space counts replaced topics and garbage as free.
+  - An upload waits up to two minutes, or for --timeout, for the nodes to free that space.
 
-Fencing tokens rise above those of a replaced topic. The command warns if it cannot ask all the old
-leaders. If the old topic is deleted, unavailable or in another cluster, give its highest epoch with
---after-epoch. Both need format level 3. --after-epoch applies only when the topic is created.
+Protection and format level:
+  - A topic with deletion.protection=true is never replaced.
+  - A backup with that setting, or with key.partitioner=prefix, needs format level 7.
+  - The command checks the protection and the level of all topics before its first change.
+  - A restored topic has the protection of its backup.
 
-With -o json, endOffsets has the end of the restored records of each partition. A consumer that was
-ahead of the backup gets RECORDS_LOST until you set its position to that end. A reader can start
-among the restored records only with the restored topic's id, as in tail --from=OFFSET --id=ID, and
-not in a compacted topic.)";
+Fencing tokens:
+  - Fencing tokens rise above those of a replaced topic.
+  - The command warns if it cannot ask all the old leaders.
+  - If the old topic is deleted, unavailable or in another cluster, give its highest epoch with
+    --after-epoch. Both ways to raise the tokens need format level 3.
+  - --after-epoch applies only when the topic is created.
+
+Consumers:
+  - With -o json, endOffsets has the end of the restored records of each partition.
+  - A consumer that was ahead of the backup gets RECORDS_LOST until you set its position to that
+    end.
+  - A reader can start among the restored records only with the restored topic's id, as in tail
+    --from=OFFSET --id=ID, and not in a compacted topic.)";
 
 struct Restore : Command {
   // Empty: all topics of the backup.

@@ -38,17 +38,27 @@ Examples:
   quorumctl rewrite jobs --from=before --to=after --partitions=12 --key-delimiter=/
   quorumctl rewrite users --from=before --to=after --compact
   quorumctl rewrite users --from=before --to=after --keys
+  quorumctl rewrite tenants --from=before --to=after --keys --by-prefix --partitions=64
 
-The command writes a new backup for quorumctl restore, and needs no cluster. Stop the topic's
-producers before you take the first backup. Records keep their offsets, and each key its order.
+How to use it:
+  - The command writes a new backup for quorumctl restore, and needs no cluster.
+  - Stop the topic's producers before you take the first backup.
+  - Records keep their offsets, and each key its order.
 
---partitions moves each key to the partition that the murmur2 partitioner chooses. Every key must be
-in that partition under the old count too. With one partition, every key passes that check, so a
-forgotten --key-delimiter goes unnoticed. Records without a key stay in place, but --compact refuses
-them. --keys also refuses a key that is not in the partition of its hash.
+Where keys go:
+  - --partitions moves each key to the partition that the topic's key.partitioner chooses, or
+    else murmur2.
+  - Every key must be in that partition under the old count too. With one partition, every key
+    passes that check, so a forgotten --key-delimiter goes unnoticed.
+  - Records without a key stay in place, but --compact refuses them.
+  - --keys also refuses a key that is not in the partition of its hash. With --by-prefix, that
+    is the hash of its first component, so any backup of one partition passes.
+  - A backup with key.partitioner=prefix keeps that setting.
 
-The command refuses an application's snapshot. A refusal has exit code 5. After an interruption, run
-the same command again.)";
+Failures:
+  - The command refuses an application's snapshot.
+  - A refusal has exit code 5.
+  - After an interruption, run the same command again.)";
 
 KeyPartitioner PartitionerIn(const topics::TopicConfig& config) {
   const auto setting = config.find("key.partitioner");

@@ -43,16 +43,21 @@ Examples:
   quorumctl verify nightly --complete
   gunzip <monday.tar.gz | quorumctl verify -
 
-The command needs no cluster. The exit code is 1 if the backup was interrupted or is corrupt. A
-backup that left out topics, or that was taken without a leader, gets only a warning unless you give
---complete. Given a directory of backup --into, it verifies the newest backup.
+Result:
+  - The command needs no cluster.
+  - The exit code is 1 if the backup was interrupted or is corrupt.
+  - A backup that left out topics, or that was taken without a leader, gets only a warning
+    unless you give --complete.
+  - Given a directory of backup --into, the command verifies the newest backup.
 
-If topics were left out, each JSON object of verify and restore has "lacksTopics":true. Given a
-directory of backup --into, both commands name those topics, and the older backup to restore them
-from.
+Missing topics:
+  - If topics were left out, each JSON object of verify and restore has "lacksTopics":true.
+  - Given a directory of backup --into, both commands name those topics, and the older backup to
+    restore them from.
 
-verify and restore also take an uncompressed tar file of one backup. They ignore directory names and
-other files in it. They stage it as quorumctl backup --help describes.)");
+Tar files:
+  - verify and restore also take an uncompressed tar file of one backup. They ignore directory
+    names and other files in it. They stage it as quorumctl backup --help describes.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

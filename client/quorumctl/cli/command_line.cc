@@ -32,14 +32,18 @@ Examples:
   quorumctl quorum describe orders:0 -o json | jq .leaderId
   quorumctl status --watch
 
-Flags override variables, which override the context. Three rules keep a bearer token from
-reaching the wrong cluster: --context ignores all variables, --bootstrap ignores QUORUM_CONTEXT,
-and --bootstrap or QUORUM_BOOTSTRAP disables the current context. A bearer token has at most 16
-KiB, and requires TLS. No flag skips certificate verification or takes a bearer token inline.
-Tunnels and the peer port require --direct.
+Connections and credentials:
+  - Flags override variables, which override the context.
+  - Three rules keep a bearer token from reaching the wrong cluster: --context ignores all
+    variables, --bootstrap ignores QUORUM_CONTEXT, and --bootstrap or QUORUM_BOOTSTRAP disables
+    the current context.
+  - A bearer token has at most 16 KiB, and requires TLS.
+  - No flag skips certificate verification or takes a bearer token inline.
+  - Tunnels and the peer port require --direct.
 
-Output to a terminal has control and bidirectional characters escaped, in every format. So read
-binary values without docker -t.)";
+Terminals:
+  - Output to a terminal has control and bidirectional characters escaped, in every format. So
+    read binary values without docker -t.)";
 
 const VerbGroup kProgram("", kProgramHelp,
                          "topic append tail read consume lag table offsets snapshot "
@@ -194,14 +198,18 @@ std::string Parser::Help(const LineScan& scan) {
     app->description(scan.verb->Summary());
     app->footer(absl::StrCat(call, " VERB --help shows examples, ", call, " --help all options."));
   } else {
-    app->description(scan.verb->help);
+    // The details follow the options, so that the first screen shows how to call the verb.
+    const std::string& whole = scan.verb->help;
+    const size_t end = whole.find("\n\n", whole.find("\nExamples:\n"));
+    const std::string details = end == std::string::npos ? "" : whole.substr(end + 2) + "\n\n";
+    app->description(whole.substr(0, end));
     // CLI11 would repeat the global options in the help of every verb.
     if (app == &app_) {
       Add(globals_, app);
-      app->footer(kExitCodesHelp);
+      app->footer(details + kExitCodesHelp);
     } else {
       app->set_help_flag("-h,--help", "Print this help");
-      app->footer("quorumctl --help lists the exit codes, and the options of all verbs.");
+      app->footer(details + "quorumctl --help lists the exit codes, and the options of all verbs.");
     }
   }
   CLI::Formatter formatter;

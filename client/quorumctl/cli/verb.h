@@ -79,7 +79,8 @@ struct VerbNode {
   // "create" and "topic create"; empty for the root.
   std::string name;
   std::string path;
-  // A one-line summary, a blank line, the examples, and the details.
+  // A one-line summary, a blank line, the examples, a blank line, and the details. The options are
+  // printed before the details. Details of more than four lines stand under headings.
   std::string help;
   // Null for a group of verbs.
   std::function<std::unique_ptr<Command>()> make;

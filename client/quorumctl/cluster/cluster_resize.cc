@@ -26,15 +26,18 @@ Examples:
   quorumctl cluster resize 3 --wait
   quorumctl cluster resize 5 --if-running
 
-The command drains the nodes above SIZE, and cancels the drains of the others. It never starts,
-stops or removes a node, so a drained node can return with its disk. It is refused if a topic's
-replication factor exceeds the number of remaining nodes. The command lowers the replication factor
-of the metadata log by itself.
+What changes:
+  - The command drains the nodes above SIZE, and cancels the drains of the others. It never
+    starts, stops or removes a node, so a drained node can return with its disk. It is refused
+    if a topic's replication factor exceeds the number of remaining nodes.
+  - The command lowers the replication factor of the metadata log by itself.
 
---wait has no limit unless --timeout is given. After a timeout the exit code is 6, and the drains
-continue. The command is idempotent. With nothing to do, it needs no cluster controller. With
---if-running, it also succeeds if every --bootstrap address is unresolvable or refuses
-connections.)";
+Waiting and repeating:
+  - --wait has no limit unless --timeout is given. After a timeout the exit code is 6, and the
+    drains continue.
+  - The command is idempotent. With nothing to do, it needs no cluster controller. With
+    --if-running, it also succeeds if every --bootstrap address is unresolvable or refuses
+    connections.)";
 
 struct ClusterResize : Command {
   int32_t size = 0;

@@ -26,12 +26,16 @@ Examples:
   quorumctl node drain 3 --reduce --wait --timeout=1h
   quorumctl node drain 4 --cancel
 
-Keep the node running until it is drained; then it may stop permanently. The drain is refused if the
-other nodes cannot hold its replicas, unless --reduce allows a lower replication factor.
+Before a node stops:
+  - Keep the node running until it is drained; then it may stop permanently.
+  - The drain is refused if the other nodes cannot hold its replicas, unless --reduce allows a
+    lower replication factor.
 
---wait has no limit unless --timeout is given. After a timeout the exit code is 6, and the drain
-continues. The command is idempotent. --cancel calls a drain off, but the moves that have begun go
-on.)";
+Waiting and cancelling:
+  - --wait has no limit unless --timeout is given. After a timeout the exit code is 6, and the
+    drain continues.
+  - The command is idempotent.
+  - --cancel calls a drain off, but the moves that have begun go on.)";
 
 struct NodeDrain : Command {
   NodeId id;

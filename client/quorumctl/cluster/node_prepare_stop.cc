@@ -32,21 +32,26 @@ constexpr char kNodePrepareStopHelp[] = R"(Wait until a node can stop safely.
 Examples:
   quorumctl node prepare-stop 2 --http=127.0.0.1:7202 --timeout=10m
 
-The command waits while the stop would cost a partition its majority. After --timeout it names those
-partitions, and the exit code is 1. It stops nothing itself: stop the node within 20 seconds.
-Concurrent commands for several nodes take turns, the highest id first. The command also waits for a
-node that has lost files which its next start needs, because it may hold the last copy.
+When it waits:
+  - The command waits while the stop would cost a partition its majority.
+  - After --timeout, the command names those partitions, and the exit code is 1. It stops
+    nothing itself: stop the node within 20 seconds.
+  - Concurrent commands for several nodes take turns, the highest id first.
+  - The command also waits for a node that has lost files which its next start needs, because it
+    may hold the last copy.
 
-It does not wait if waiting cannot help: for partitions with a replication factor below 3 or without
-a majority, if all nodes are stopping, or if the node has not joined or does not answer. A node
-counts as not answering once it is silent for 10 s, or for half of --timeout if that is less. A node
-with an id above 3 is drained while it waits for a higher node that is down.
+When it does not wait:
+  - The command does not wait if waiting cannot help: for partitions with a replication factor
+    below 3 or without a majority, if all nodes are stopping, or if the node has not joined or
+    does not answer. A node counts as not answering once it is silent for 10 s, or for half of
+    --timeout if that is less.
+  - A node with an id above 3 is drained while it waits for a higher node that is down.
 
-On a secured cluster, give the command the operate role. With only observe, its stop notice delays
-other nodes, but cannot signal a cluster shutdown.
-
-To reach another node behind a mapped port, list that port in --bootstrap. With --direct, the
-command still contacts the peer ports of other nodes.)";
+Access:
+  - On a secured cluster, give the command the operate role. With only observe, its stop notice
+    delays other nodes, but cannot signal a cluster shutdown.
+  - To reach another node behind a mapped port, list that port in --bootstrap.
+  - With --direct, the command still contacts the peer ports of other nodes.)";
 
 std::optional<std::string> ParseOneAddress(const std::string& text) {
   const auto list = ParseBootstrap(text);

@@ -28,13 +28,17 @@ Examples:
   quorumctl quorum alter orders --nodes=1,2,3,4,5 --wait
   quorumctl quorum alter orders:0 --cancel
 
-The leader changes one voter at a time, and the partition stays available. A new reassignment
-replaces an unfinished one. --cancel keeps the current voters, which may be more or fewer than
-before. --wait has no limit unless --timeout is given. After a timeout the exit code is 6, and the
-reassignment continues.
+How voters change:
+  - The leader changes one voter at a time, and the partition stays available.
+  - A new reassignment replaces an unfinished one.
+  - --cancel keeps the current voters, which may be more or fewer than before.
+  - --wait has no limit unless --timeout is given. After a timeout the exit code is 6, and the
+    reassignment continues.
 
-A lower replication factor causes a warning, also with --dry-run. If partitions have different
-replication factors, the highest applies to topic list, backups and added partitions.)";
+Replication factor:
+  - A lower replication factor causes a warning, also with --dry-run.
+  - If partitions have different replication factors, the highest applies to topic list, backups
+    and added partitions.)";
 
 constexpr char kAddVoterHelp[] = R"(Add one voter to partitions.
 

@@ -148,16 +148,20 @@ Examples:
   quorumctl get settings color --at=10m
   quorumctl get settings logo --value-file=logo.png
 
-The value includes every write that was acknowledged before the command. Given a topic, the key
-picks the partition as in append. So write settings:2 if the producer chose the partition, or if
-partitions were added. A key with no value exits with code 3. With --prefix, this is quorumctl list.
+Which value:
+  - The value includes every write that was acknowledged before the command.
+  - Given a topic, the key picks the partition as in append. So write settings:2 if the producer
+    chose the partition, or if partitions were added.
+  - If another partition may have a missing key, the command says so.
+  - A key with no value exits with code 3.
+  - With --prefix, this is quorumctl list.
 
-A newline follows the value, and a terminal gets control characters escaped. --value-file gets
-exactly the stored bytes; it stays untouched if the key has no value.
-
-With -o json the output has the version, for put --if-version. It also has nextOffset, leaderEpoch
-and topicId, even for a key with no value. append --same-keys takes them as --expected-offset,
---leader-epoch and --topic-id.)");
+Output:
+  - A newline follows the value, and a terminal gets control characters escaped.
+  - --value-file gets exactly the stored bytes; it stays untouched if the key has no value.
+  - With -o json the output has the version, for put --if-version. It also has nextOffset,
+    leaderEpoch and topicId, even for a key with no value. append --same-keys takes them as
+    --expected-offset, --leader-epoch and --topic-id.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

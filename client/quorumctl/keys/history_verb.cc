@@ -78,16 +78,23 @@ Examples:
   quorumctl history cfg --prefix=web/ --since=10m
   quorumctl history cfg --since=2h --until=1h -o json-text
 
-The writes are ordered by partition, and then oldest first. Renewals of a TTL are left out. Each has
-the time at which its leader appended it, which --since, --until and --at accept unchanged.
+Output:
+  - The writes are ordered by partition, and then oldest first.
+  - Renewals of a TTL are left out.
+  - Each write has the time at which its leader appended it, which --since, --until and --at
+    accept unchanged.
 
---since and --at include their time, and --until excludes it. A time without a zone is UTC; outside
-of UTC, the command warns and shows both readings. The leader's clock dates the writes, but your
-machine's clock gives now and ages. If the two may differ, copy times from this command's output,
-which works on any machine. With --at and undo, a time before the topic's creation gets a warning.
+Times:
+  - --since and --at include their time, and --until excludes it.
+  - A time without a zone is UTC; outside of UTC, the command warns and shows both readings.
+  - The leader's clock dates the writes, but your machine's clock gives now and ages. If the two
+    may differ, copy times from this command's output, which works on any machine.
+  - With --at and undo, a time before the topic's creation gets a warning.
 
-The topic's history.ms says how long writes stay. Without --since, the output begins with the values
-that compaction has kept. A time before the history exits with code 1.)");
+How far back:
+  - The topic's history.ms says how long writes stay.
+  - Without --since, the output begins with the values that compaction has kept.
+  - A time before the history exits with code 1.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -30,20 +30,26 @@ Examples:
   quorumctl list old web/ -o json | quorumctl import cfg
   quorumctl import cfg --overwrite <keys.json
 
-Each line of standard input has key and value in base64, or keyText and valueText, and may have a
-ttl. The base64 may be wrapped. A TTL starts again, and needs a topic with leases. The node checks
-each key as it writes it, so the topic may stay in use, and the command may be repeated.
+Input:
+  - Each line of standard input has key and value in base64, or keyText and valueText, and may
+    have a ttl. The base64 may be wrapped.
+  - A TTL starts again, and needs a topic with leases.
+  - The node checks each key as it writes it, so the topic may stay in use, and the command may
+    be repeated.
 
-A key goes to the named partition, or else to that of its hash. If the topic has several partitions
-but no key.partitioner, it goes to the partition that its line names. The command warns if get would
-look elsewhere.
+Partitions:
+  - A key goes to the named partition, or else to that of its hash.
+  - If the topic has several partitions but no key.partitioner, a key goes to the partition that
+    its line names.
+  - The command warns if get would look elsewhere.
 
-The command stops at the first line that fails, and names it. All earlier lines are done. Later
-lines of other partitions may be stored too, because the partitions are written in parallel.
---overwrite keeps the input's order instead, which is slower unless the lines are grouped by
-partition. Up to 64 keys of a partition share a Txn, or 128 with --overwrite.
-
-The exit codes are those of put, but a key that exists is no error.)";
+Failures and order:
+  - The command stops at the first line that fails, and names it. All earlier lines are done.
+    Later lines of other partitions may be stored too, because the partitions are written in
+    parallel. --overwrite keeps the input's order instead, which is slower unless the lines are
+    grouped by partition.
+  - Up to 64 keys of a partition share a Txn, or 128 with --overwrite.
+  - The exit codes are those of put, but a key that exists is no error.)";
 
 // An input that pauses for so long gets its lines written.
 constexpr Duration kImportPause = std::chrono::milliseconds(250);

@@ -28,13 +28,16 @@ Examples:
   quorumctl lock live deploy -- ./deploy.sh
   quorumctl lock live sync --ttl=30s --give-up-after=0 -- ./sync.sh
 
-The lock is a key with a TTL, in a topic of topic create --leases. quorumctl waits until the key is
-absent, renews it while the command runs, and deletes it afterwards. Waiters get the lock in their
-order. The key's value ends with the holder's host and process id, which a waiter at a terminal
-sees.
-
-A lock keeps runs apart, but a short job that cron starts on three machines still runs three times.
-To run it once, use quorumctl lead with --hold.
+The lock:
+  - The lock is a key with a TTL, in a topic of topic create --leases.
+  - quorumctl waits until the key is absent, renews it while the command runs, and deletes it
+    afterwards.
+  - Waiters get the lock in their order.
+  - The key's value ends with the holder's host and process id, which a waiter at a terminal
+    sees.
+  - A waiter that an outage or a full disk blocks warns about every 10 s.
+  - A lock keeps runs apart, but a short job that cron starts on three machines still runs three
+    times. To run the job once, use quorumctl lead with --hold.
 
 The command gets input only with --stdin. Its variables are:
   QUORUM_LOCK_TOPIC, QUORUM_LOCK_KEY
@@ -43,20 +46,24 @@ The command gets input only with --stdin. Its variables are:
   QUORUM_LOCK_EPOCH, QUORUM_LOCK_TOKEN
       the fencing token: the pair (epoch, token) increases with each new holder
 
-The command gets SIGTERM if quorumctl is asked to stop, and SIGKILL after --kill-after. It gets
-SIGKILL at once if the lock is lost or quorumctl is killed.
-After the command's exit, the lock stays held until all descendants have ended. Those that still run
-after --kill-after get SIGKILL, with a warning.
+Signals:
+  - The command gets SIGTERM if quorumctl is asked to stop, and SIGKILL after --kill-after. It
+    gets SIGKILL at once if the lock is lost or quorumctl is killed.
+  - After the command's exit, the lock stays held until all descendants have ended. Those that
+    still run after --kill-after get SIGKILL, with a warning.
 
-The exit code is that of the command. It is 5 after --give-up-after, and 6 if the lock was lost.
-After SIGTERM, SIGINT or SIGHUP, quorumctl releases the lock and then dies of that signal.
+Exit codes:
+  - The exit code is that of the command. It is 5 after --give-up-after, and 6 if the lock was
+    lost.
+  - After SIGTERM, SIGINT or SIGHUP, quorumctl releases the lock and then dies of that signal.
 
-quorumctl needs the roles read and write. The lock counts as lost if it is not renewed for 0.9 of
---ttl, or if the release finds it lost.
-
-Put -- before the command, or quorumctl takes the command's options for its own. A lead-keeper
-process signals the command's process group. If it is killed itself, only the command's first
-process dies.)";
+Limits:
+  - quorumctl needs the roles read and write.
+  - The lock counts as lost if it is not renewed for 0.9 of --ttl, or if the release finds it
+    lost.
+  - Put -- before the command, or quorumctl takes the command's options for its own.
+  - A lead-keeper process signals the command's process group. If it is killed itself, only the
+    command's first process dies.)";
 
 struct LockCommand : Command {
   Target target;

@@ -346,12 +346,14 @@ Examples:
   quorumctl undo cfg --prefix=web/ --since=15m --until=10m --dry-run
   quorumctl undo cfg web/color --since=2026-01-31T12:00-05:00 --until=2026-01-31T12:05-05:00
 
-Each key that was last written from --since on and before --until gets the value that it had before
---since, or is deleted if it had none. Good writes in that period are reverted too, so --until=now
-reverts all writes to the selected keys since the mistake.
-
-quorumctl history shows the times; a time without a zone is UTC. The topic's history must reach back
-to --since; otherwise nothing is written, and the exit code is 1.
+What is reverted:
+  - Each key that was last written from --since on and before --until gets the value that it had
+    before --since, or is deleted if it had none.
+  - Good writes in that period are reverted too. So --until=now also reverts good work since the
+    mistake, except in the keys that are kept.
+  - quorumctl history shows the times; a time without a zone is UTC.
+  - The topic's history must reach back to --since; otherwise nothing is written, and the exit
+    code is 1.
 
 These keys are kept as they are, and listed with the reason:
   later-write  the key was written from --until on, or during the undo
@@ -378,13 +380,14 @@ The warnings, and what to do:
       A clock had jumped ahead, so these writes may be older than --since. Check them in
       quorumctl history, and undo single keys.
 
-Undo refuses a log whose time is ahead of both your machine and its leaders by over a minute. A
-log's time never falls, so after a clock jump good and bad writes share one time.
-
-An undo is not atomic. If it is interrupted, repeat it with the absolute times that it has printed.
-It only appends, so versions rise, and it prints the command that reverses it. It does not restore
-headers. If another writer creates and deletes a key during the undo, its old value may still
-return, because the key looks untouched.)");
+Limits:
+  - Undo refuses a log whose time is ahead of both your machine and its leaders by over a
+    minute. A log's time never falls, so after a clock jump good and bad writes share one time.
+  - An undo is not atomic. If it is interrupted, repeat it with the absolute times that it has
+    printed. It only appends, so versions rise, and it prints the command that reverses it. It
+    does not restore headers.
+  - If another writer creates and deletes a key during the undo, its old value may still return,
+    because the key looks untouched.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -194,14 +194,16 @@ Examples:
   quorumctl put cfg web/color red --if-value=blue
   quorumctl put live web/pod-1 pod-1:80 --ttl=15s
 
-The topic is one of topic create --keys, or for --ttl of topic create --leases. A file or standard
-input is stored byte for byte, with its final newline. The output is the new version, for
---if-version; get -o json shows it too. A put without --ttl makes a leased key permanent.
+Values:
+  - The topic is one of topic create --keys, or for --ttl of topic create --leases.
+  - A file or standard input is stored byte for byte, with its final newline.
+  - The output is the new version, for --if-version; get -o json shows it too.
+  - A put without --ttl makes a leased key permanent.
+  - Without a value, the command refuses an empty input, unless you give --value-file=-.
 
-The exit code is 8 if the condition is false, and 4 after an outage. In both cases nothing was
-changed. With 6 the outcome is unknown.
-
-Without a value, the command refuses an empty input, unless you give --value-file=-.)");
+Exit codes:
+  - The exit code is 8 if the condition is false, and 4 after an outage. In both cases nothing
+    was changed. With 6 the outcome is unknown.)");
 
 const Verb<DeleteKeys> kDeleteKeys("delete", R"(Delete a key, or all keys with a prefix.
 
@@ -211,15 +213,19 @@ Examples:
   quorumctl delete cfg --prefix=web/ --dry-run
   quorumctl delete cfg --prefix=web/
 
-Without a condition, an absent key is no error. The exit codes are those of put.
+One key:
+  - Without a condition, an absent key is no error.
+  - The exit codes are those of put.
 
---prefix and --all list the keys, and delete 128 at a time. So they are not atomic, and a key that
-is written meanwhile may stay. If only a part was deleted, the exit code is 6. They also work if
-the keys exceed the nodes' --table-memory.
-
-The prefix web also matches web-dev/, so look first with --dry-run. If the topic has history.ms,
-quorumctl undo can restore the keys while the history lasts. Otherwise compaction may erase deleted
-values within seconds, and then only a backup has them.)");
+Many keys:
+  - --prefix and --all list the keys, and delete 128 at a time. So they are not atomic, and a
+    key that is written meanwhile may stay.
+  - If only a part was deleted, the exit code is 6.
+  - --prefix and --all also work if the keys exceed the nodes' --table-memory.
+  - The prefix web also matches web-dev/, so look first with --dry-run.
+  - If the topic has history.ms, quorumctl undo can restore the keys while the history lasts.
+    Otherwise compaction may erase deleted values within seconds, and then only a backup has
+    them.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -47,36 +47,48 @@ Examples:
   quorumctl tail orders:0 --until-end -o json | quorumctl append copy:0 --input=json
   quorumctl tail orders --until-end -o json | quorumctl append copy --input=json --keep-partitions
 
-Values on the command line form one atomic batch. Without them, each line of standard input is a
-record, and a batch ends after --batch lines, when the input pauses, or at the size limit. A batch
-is retried until --timeout, and deduplicated, so it is appended exactly once or not at all.
+Batches:
+  - Values on the command line form one atomic batch.
+  - Without such values, each line of standard input is a record, and a batch ends after --batch
+    lines, when the input pauses, or at the size limit.
+  - A batch is retried until --timeout, and deduplicated, so it is appended exactly once or not
+    at all.
 
-The command stops at Ctrl-C, and at the first line that is invalid or not committed. The error names
-that line. All earlier lines are in the log. If the line was invalid or unreadable, or was refused
-in an import into one partition, no later one is. After an unknown outcome, the log may hold a
-prefix of the lines from there on, so resume with the first line that the log lacks.
+Failures:
+  - The command stops at Ctrl-C, and at the first line that is invalid or not committed. The
+    error names that line. All earlier lines are in the log.
+  - If the line was invalid or unreadable, or was refused in an import into one partition, no
+    later one is.
+  - After an unknown outcome, the log may hold a prefix of the lines from there on, so resume
+    with the first line that the log lacks.
 
-Given a topic, each record needs a key, which picks the partition as in Kafka (murmur2). If one
-partition fails, the others may already hold later lines. An import that resumes at the named line
-duplicates those, but each key ends up with the correct last value.
+Partitions:
+  - Given a topic, each record needs a key, which picks the partition as in Kafka (murmur2).
+  - With key.partitioner=prefix, only the key's first component counts.
+  - If one partition fails, the others may already hold later lines. An import that resumes at
+    the named line duplicates those, but each key ends up with the correct last value.
+  - Without --keep-partitions, each record goes to the partition of its key's hash, and the
+    command warns if that moves a record. With the flag, it warns if a key hashes to another
+    partition, because lookups and tombstones would miss that key.
 
-Without --keep-partitions, each record goes to the partition of its key's hash, and the command
-warns if that moves a record. With the flag, it warns if a key hashes to another partition, because
-lookups and tombstones would miss that key.
+Input:
+  - Unless --keep-bytes is given, Windows line endings and byte order marks are stripped, and
+    UTF-16 is refused.
+  - Plain lines lose these endings and marks only if the first line has them too.
+  - With --key-separator or --input=json, blank lines are skipped.
+  - A line may have 16 MiB, or 50 MiB of JSON.
+  - With --input=json, each line is an object as tail or list prints it: key and value in
+    base64, or keyText and valueText as text; headers, each with a name and a value or
+    valueText; and timestampMs.
+  - A record without a value is a tombstone.
+  - --producer fences earlier producers of the same name on the partitions that get records.
 
-Unless --keep-bytes is given, Windows line endings and byte order marks are stripped, and UTF-16 is
-refused. Plain lines lose them only if the first line has them too. With --key-separator or
---input=json, blank lines are skipped. A line may have 16 MiB, or 50 MiB of JSON.
-
-With --input=json, each line is an object as tail or list prints it: key and value in base64, or
-keyText and valueText as text; headers, each with a name and a value or valueText; and timestampMs.
-A record without a value is a tombstone. --producer fences earlier producers of the same name on the
-partitions that get records.
-
-The command prints the offsets of the records: for standard input one line per partition, or with
---verbose one line per batch. With -o json it prints one object per batch, or with --summary one per
-partition and outcome. The last line on standard error counts the records: N committed, N refused,
-N unknown.)";
+Output:
+  - The command prints the offsets of the records: for standard input one line per partition, or
+    with --verbose one line per batch.
+  - With -o json, the command prints one object per batch, or with --summary one per partition
+    and outcome.
+  - The last line on standard error counts the records: N committed, N refused, N unknown.)";
 
 struct AppendCommand : Command, Append {
   Target target;

@@ -192,13 +192,16 @@ Examples:
   quorumctl table owners --key=k1 -o raw
   quorumctl table owners:0 --watch -o json
 
-The rows are sorted by partition and key, and include every append that was acknowledged before the
-command. Given a topic, each row names its partition. --key then reads only the partition that the
-key hashes to, so name the partition if the producer chose it, or if partitions were added.
+Rows:
+  - The rows are sorted by partition and key, and include every append that was acknowledged
+    before the command.
+  - Given a topic, each row names its partition. --key then reads only the partition that the
+    key hashes to, so name the partition if the producer chose it, or if partitions were added.
 
-With -o json each row is a line, keys and values are base64, and a deletion has no value.
--o json-text prints UTF-8 as keyText and valueText. Without --watch, a --key with no value exits
-with code 3.)");
+Output:
+  - With -o json each row is a line, keys and values are base64, and a deletion has no value.
+  - -o json-text prints UTF-8 as keyText and valueText.
+  - Without --watch, a --key with no value exits with code 3.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -45,26 +45,37 @@ Examples:
   quorumctl tail orders --last=1 --until-end
   quorumctl tail orders:0 --until-end --linearizable
 
-The command fails over if a node is lost. Without --max, --until and --until-end it follows the log
-until Ctrl-C. With --timeout it exits with code 4 if no record arrives for that long.
+When it ends:
+  - The command fails over if a node is lost.
+  - Without --max, --until and --until-end, the command follows the log until Ctrl-C.
+  - With --timeout, the command exits with code 4 if no record arrives for that long.
 
-Given a topic, it reads all partitions. Order holds within each partition, and each line names its
-partition, except with -o raw. --from and --last apply per partition, --max and --timeout to all
-together. Added partitions are found within 10 s, and read from their start. The command fails if
-any partition fails.
+A whole topic:
+  - Given a topic, the command reads all partitions.
+  - Order holds within each partition, and each line names its partition, except with -o raw.
+  - --from and --last apply per partition, --max and --timeout to all together.
+  - Added partitions are found within 10 s, and read from their start.
+  - The command fails if any partition fails.
 
---since and --until use the log append time, not a timestamp set by the producer. A snapshot has
-only the producers' timestamps: --until uses those, and --since shows the whole snapshot. --until is
-exclusive, and a future time is measured by this machine's clock. --last and --until need leaders.
+Times:
+  - --since and --until use the log append time, not a timestamp set by the producer.
+  - A snapshot has only the producers' timestamps: --until uses those, and --since shows the
+    whole snapshot.
+  - --until is exclusive, and a future time is measured by this machine's clock.
+  - --last and --until need leaders.
 
--o raw writes each value and a newline. Use -o json if values may contain newlines, or to tell a
-tombstone from an empty value; keys and values are then base64. -o json-text prints them as keyText
-and valueText instead if they are UTF-8.
+Output:
+  - -o raw writes each value and a newline. Use -o json if values may contain newlines, or to
+    tell a tombstone from an empty value; keys and values are then base64.
+  - -o json-text prints keys and values as keyText and valueText instead if they are UTF-8.
 
-If retention or compaction has removed records, the command says so on standard error, and continues
-with the snapshot or the earliest record. With -o json it also prints a "reset" line, except at the
-start of --from=earliest. The command fails if the topic is restored meanwhile. To start among the
-records of a restore, name the restored topic with --id.)";
+Removed and restored records:
+  - If retention or compaction has removed records, the command says so on standard error, and
+    continues with the snapshot or the earliest record.
+  - With -o json, the command also prints a "reset" line, except at the start of
+    --from=earliest.
+  - The command fails if the topic is restored meanwhile.
+  - To start among the records of a restore, name the restored topic with --id.)";
 
 struct Tail : RecordReadCommand {
   std::optional<int64_t> since_ms;

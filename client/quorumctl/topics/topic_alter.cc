@@ -169,28 +169,35 @@ const Verb<TopicAlter> kTopicAlter("topic alter", R"(Change settings, or add par
 Examples:
   quorumctl topic alter events --config=retention.bytes=1GiB
   quorumctl topic alter events --config=retention.ms=
+  quorumctl topic alter events --config=deletion.protection=true
   quorumctl topic alter events --partitions=12
   quorumctl topic alter events --replicas=3
 
-An empty value restores the default. quorumctl topic create --help lists the settings.
+Settings:
+  - An empty value restores the default.
+  - quorumctl topic create --help lists the settings.
 
---partitions needs one live node per replica. Added partitions are empty and no record moves, so a
-keyed topic is refused without --force. The command refuses a topic whose policy is compact or
-snapshot, or if it finds a key in a sample of any partition's oldest and newest records. Add
-partitions to a topic's consumer groups first, with --force.
+Partitions:
+  - --partitions needs one live node per replica.
+  - Added partitions are empty and no record moves, so a keyed topic is refused without --force.
+  - The command refuses a topic whose policy is compact or snapshot, or if it finds a key in a
+    sample of any partition's oldest and newest records.
+  - Add partitions to a topic's consumer groups first, with --force.
+  - The server itself checks no records, and refuses a topic with key.partitioner, which can
+    never grow.
+  - Growth is also refused if the topic predates a recovery of the metadata log, because an
+    absent node may hold partitions that the recovered log does not know.
+  - Use quorumctl rewrite to repartition a topic that is refused, or to switch to
+    cleanup.policy=compact.
 
-The server itself checks no records, and refuses a topic with key.partitioner, which can never grow.
-Growth is also refused if the topic predates a recovery of the metadata log, because an absent node
-may hold partitions that the recovered log does not know. Use quorumctl rewrite to repartition a
-topic that is refused, or to switch to cleanup.policy=compact.
-
---replicas needs that many live nodes. It prefers healthy nodes, then other racks, then the least
-loaded nodes. New replicas catch up in the background, which quorumctl status shows. To choose their
-nodes, or to lower the replication factor, use quorumctl quorum alter.
-
-New replicas are refused without --force if they cannot fit. That check counts garbage as free, and
-ignores nodes that are down. Each command that copies replicas has it, and skips it with
---force.)");
+Replicas:
+  - --replicas needs that many live nodes. It prefers healthy nodes, then other racks, then the
+    least loaded nodes.
+  - New replicas catch up in the background, which quorumctl status shows.
+  - To choose the nodes, or to lower the replication factor, use quorumctl quorum alter.
+  - New replicas are refused without --force if they cannot fit. That check counts garbage as
+    free, and ignores nodes that are down.
+  - Each command that copies replicas has that check, and skips it with --force.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

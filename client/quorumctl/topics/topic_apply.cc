@@ -202,13 +202,15 @@ A file:
     {"name": "events", "config": {"cleanup.policy": "delete", "retention.ms": "7d"}}
   ]}
 
-The command is idempotent, and leaves the topics and settings alone that the file does not name. It
-validates the whole file before the first change. The exit code is 5 if a topic has a different
-partition count or replication factor, or would change to or from cleanup.policy=compact. Until
---timeout, the command waits for a controller and for as many live nodes as "replicas" requires.
-
-The default replication factor depends on the live nodes, so on a starting cluster set "replicas" or
---default-replicas.)");
+What changes:
+  - The command is idempotent, and leaves the topics and settings alone that the file does not
+    name. It validates the whole file before the first change.
+  - The exit code is 5 if a topic has a different partition count or replication factor, or
+    would change to or from cleanup.policy=compact.
+  - Until --timeout, the command waits for a controller and for as many live nodes as "replicas"
+    requires.
+  - The default replication factor depends on the live nodes, so on a starting cluster set
+    "replicas" or --default-replicas.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -75,12 +75,14 @@ const Verb<TopicCreate> kTopicCreate("topic create", R"(Create a topic and assig
 Examples:
   quorumctl topic create orders --partitions=3 --replicas=3
   quorumctl topic create cfg --keys --config=history.ms=1d
+  quorumctl topic create tenants --keys --by-prefix --partitions=64
   quorumctl topic create owners --config=cleanup.policy=compact
   quorumctl topic create events --config=cleanup.policy=delete --config=retention.ms=7d
 
-The default replication factor is three, even while one of three nodes is down. With one live node,
-or in a two-node cluster, a new topic gets fewer replicas until you raise them, and the command
-warns.
+Replicas:
+  - The default replication factor is three, even while one of three nodes is down.
+  - With one live node, or in a two-node cluster, a new topic gets fewer replicas until you
+    raise them, and the command warns.
 
 Settings:
   cleanup.policy   none keeps all records, delete applies retention, compact keeps each key's latest
@@ -99,11 +101,16 @@ Settings:
                    0 is off; default 0
   history.bytes    a write leaves the history sooner once its partition has this many newer bytes,
                    and three times the size of its older data. Up to 2^60; default 32MiB
-  key.partitioner  with compact: murmur2 refuses a key outside the partition of its hash. The
-                   setting and the partition count are then fixed. --keys sets it, with compact and
-                   segment.bytes=4MiB; default none
-  key.leases       with murmur2: true allows TTLs, and only KeyService may write. It is fixed at
-                   creation. --leases sets both; default false
+  key.partitioner  with compact: murmur2 refuses a key outside the partition of its hash. prefix
+                   does the same, but hashes a key only up to the first / after its first byte, so
+                   acme and acme/db1 share a partition. The setting and the partition count are then
+                   fixed. --keys sets murmur2, with compact and segment.bytes=4MiB, and --by-prefix
+                   changes that to prefix; default none
+  key.leases       with a partitioner: true allows TTLs, and only KeyService may write. It is fixed
+                   at creation. --leases sets both; default false
+  deletion.protection
+                   true refuses topic delete, and a restore that would replace the topic. It does
+                   not stop trims, retention or the deletion of keys; default false
   lead.timeout.ms  a group member loses its partitions after this time without a heartbeat. It sends
                    one every tenth of that time, and at least every 2.5 s. From 500 ms to 1 hour;
                    default 10s
@@ -111,8 +118,10 @@ Settings:
                    default 300ms
   lead.standbys    1 keeps a warm standby for each partition, and 0 none; default 0
 
-A setting that ends in .ms takes a duration, such as 90s, 12h, 7d or 1w2d. One that ends in .bytes
-takes a size, such as 500MB or 64MiB. A number without a unit is milliseconds or bytes.)");
+Units:
+  - A setting that ends in .ms takes a duration, such as 90s, 12h, 7d or 1w2d. One that ends in
+    .bytes takes a size, such as 500MB or 64MiB.
+  - A number without a unit is milliseconds or bytes.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

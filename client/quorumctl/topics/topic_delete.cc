@@ -29,7 +29,10 @@ const Verb<TopicDelete> kTopicDelete("topic delete", R"(Delete a topic and all i
 
 Examples:
   quorumctl topic delete orders
-  quorumctl topic delete orders --id=17)");
+  quorumctl topic delete orders --id=17
+
+A deletion also destroys the history, so undo cannot repair it. A topic with
+deletion.protection=true is refused with exit code 5, until topic alter sets that to false.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -336,6 +336,27 @@ TEST_F(CommandLineTest, HelpOfAVerb_ShowsItsExamples) {
   EXPECT_THAT(outcome.out, HasSubstr("--replicas"));
 }
 
+TEST_F(CommandLineTest, EveryVerb_ShowsItsDetailsLastAndUnderHeadings) {
+  std::vector<const VerbNode*> verbs = {&VerbAt("")};
+  for (size_t i = 0; i < verbs.size(); ++i) {
+    const VerbNode& verb = *verbs[i];
+    SCOPED_TRACE(verb.path);
+    for (const VerbNode* child : verb.Listed()) verbs.push_back(child);
+    Words asked = absl::StrSplit(verb.path, ' ', absl::SkipEmpty());
+    asked.emplace_back("--help");
+    const std::string shown = Parse(asked).out;
+    const Words paragraphs = absl::StrSplit(verb.help, "\n\n");
+    size_t lines_without_heading = 0;
+    // The first two are the summary and the examples.
+    for (size_t index = 2; index < paragraphs.size(); ++index) {
+      EXPECT_THAT(shown.substr(shown.find("Usage: ")), HasSubstr(paragraphs[index]));
+      const Words lines = absl::StrSplit(paragraphs[index], '\n');
+      if (!absl::EndsWith(lines.front(), ":")) lines_without_heading += lines.size();
+    }
+    EXPECT_LE(lines_without_heading, 4u);
+  }
+}
+
 // Verbs register themselves, so nothing else would notice a group without help or a bad example.
 TEST_F(CommandLineTest, EveryVerb_HasHelpWhoseExamplesParse) {
   std::vector<const VerbNode*> verbs = {&VerbAt("")};
@@ -358,6 +379,18 @@ TEST_F(CommandLineTest, EveryVerb_HasHelpWhoseExamplesParse) {
     }
   }
   EXPECT_GT(examples, verbs.size());
+}
+
+TEST_F(CommandLineTest, ClusterUpgrade_NotesTheShorterTimeoutOnlyWhenItBegins) {
+  v1::UpgradeClusterResponse upgraded;
+  upgraded.set_format_level(7);
+  SetAnswer(node_.upgrade_cluster, upgraded);
+  for (const uint32_t before : {5u, 6u}) {
+    v1::DescribeClusterResponse cluster;
+    cluster.set_format_level(before);
+    SetAnswer(node_.describe_cluster, cluster);
+    EXPECT_EQ(absl::StrContains(Run({"cluster", "upgrade"}).err, "750 ms"), before == 5);
+  }
 }
 
 TEST_F(CommandLineTest, Version_IsOneLine) {
