@@ -103,6 +103,7 @@ std::optional<Error> ConsumeRun::LookAtTopics(Duration timeout) {
   const Result<Topic> input = admin_.DescribeTopic(call_.topic, CallOf(timeout));
   if (!input.ok()) return input.error();
   partition_count_ = input.value().partition_count();
+  call_.is_compacted = IsCompacted(input.value());
   if (const auto fault = FindInputFault(input.value(), call_.group)) return refuse(*fault);
   const Result<Topic> group = admin_.DescribeTopic(call_.group, CallOf(timeout));
   if (!group.ok()) {

@@ -19,6 +19,9 @@
 //   4. A failure pauses only its partition, with exponential backoff. The batches then begin again
 //      with one record, and double with each success, so a bad record ends up failing alone.
 //   5. No record is skipped. A position whose records are gone pauses its partition too.
+// A compacted input needs history.ms. The group gets each of its changes, and a deletion is a
+// record without a value. A partition without a stored position starts behind the input's snapshot.
+//
 // A frozen member may finish its batch beside its successor. So the handler's effects need the
 // fencing token, or must be idempotent.
 //
@@ -96,9 +99,10 @@ struct ConsumeOptions {
   // failure is logged with glog.
   std::function<void(uint32_t partition, const Error&)> on_error = nullptr;
 
-  // These two are as in LeadOptions.
+  // These three are as in LeadOptions.
   Duration timeout = std::chrono::seconds(30);
   std::function<void(const RetryNotice&)> on_retry = nullptr;
+  std::function<void(const std::string& text)> on_warning = nullptr;
 };
 
 // Returns when no handler runs any more. Errors: UNKNOWN_TOPIC_OR_PARTITION if a topic is missing,

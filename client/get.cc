@@ -43,7 +43,8 @@ Result<KeyState> GetKey(const QuorumClient& client, const GetSpec& spec,
     const Result<Topic> topic = Admin(client).DescribeTopic(spec.topic, options);
     if (!topic.ok()) return topic.error();
     const uint32_t count = topic.value().partition_count();
-    if (count > 0) request.set_partition(PartitionOfKey(spec.key, count));
+    const KeyPartitioner partitioner = PartitionerOf(topic.value());
+    if (count > 0) request.set_partition(PartitionUnder(partitioner, spec.key, count));
     request.set_topic_id(topic.value().topic_id());
   }
   const PartitionName partition{spec.topic, request.partition()};

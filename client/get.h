@@ -32,7 +32,7 @@ class QuorumClient;
 struct GetSpec {
   std::string topic;
   std::string key;
-  // Empty: the one that PartitionOfKey gives, which costs a call for the number of partitions. Name
+  // Empty: the one that the topic's partitioner gives, which costs a call of DescribeTopic. Name
   // it if writers place keys themselves, or if the key was written before the topic grew.
   std::optional<uint32_t> partition = {};
   // True: any replica may serve the read, which may be stale. Otherwise the read is linearizable.
@@ -62,7 +62,7 @@ Result<KeyState> GetKey(const QuorumClient& client, const GetSpec& spec,
 
 // The append that sets the key to `value`, or deletes it if that is empty, unless the key was
 // written after `state`. Further records may be added. Their keys must be unchanged too, and
-// must belong to the state's partition (PartitionOfKey), or no get will find them.
+// must belong to the state's partition (PartitionUnder), or no get will find them.
 AppendSpec CompareAndSet(const KeyState& state, std::optional<std::string> value);
 
 // True if such an append was refused by its condition: get the key, and decide again. A conflict

@@ -49,6 +49,12 @@ AppendOutcome Shard::Delete(std::string key) {
   return Append({std::move(tombstone)});
 }
 
+AppendOutcome Shard::CompareAndSet(std::string /*key*/, std::optional<std::string> /*old*/,
+                                   std::optional<std::string> /*value*/,
+                                   std::vector<v1::Record> /*also*/) {
+  return Refused{NotSentError(google::rpc::UNIMPLEMENTED, "this shard has no CompareAndSet")};
+}
+
 Member::Member(const QuorumClient& client, std::string topic, LeadOptions options, Work work)
     : producer_(client, ProducerOptionsOf(options)),
       core_(std::make_shared<MemberCore>(*client.core(), producer_, std::move(topic),

@@ -92,8 +92,8 @@ class Shard {
 
   // The last value of each key: of the records that earlier owners have written, and of the appends
   // of this shard. With LeadOptions::follow it gets the records of other producers too; otherwise
-  // its `next_offset` does not move. It changes only inside Append and AwaitChanges, so it needs no
-  // lock.
+  // its `next_offset` does not move. It changes only inside the appends and AwaitChanges, so it
+  // needs no lock.
   virtual const TableState& table() const = 0;
   // Null if the key has no value. Valid until the table changes.
   const TableRow* Find(const std::string& key) const;
@@ -111,6 +111,7 @@ class Shard {
   // A pipeline passes the results of a whole TailRecords event and their position to one Append, so
   // they share a commit.
   virtual AppendOutcome Append(std::vector<v1::Record> records) = 0;
+  // Both overwrite whatever other writers have stored under the key; CompareAndSet does not.
   AppendOutcome Put(std::string key, std::string value);
   AppendOutcome Delete(std::string key);
 
@@ -118,6 +119,17 @@ class Shard {
   // and the member ends with `error`, unless LeadOptions::restart_on_error is set. After the end of
   // the shard the error is ignored, because that end has probably caused it.
   virtual void Fail(Error /*error*/) {}
+
+  // Sets the key to `value` if its value is `old`. An empty optional stands for an absent key, so
+  // it deletes as `value`. Otherwise the call is refused, IsConflict (get.h) is true, the table
+  // shows the other value, and the shard goes on. No conflict is spurious. A value that has changed
+  // and changed back passes.
+  //
+  // The records of `also` need keys. They commit with the write, and have no condition. All other
+  // outcomes are those of Append. Without LeadOptions::follow the result is INVALID_ARGUMENT.
+  virtual AppendOutcome CompareAndSet(std::string key, std::optional<std::string> old,
+                                      std::optional<std::string> value,
+                                      std::vector<v1::Record> also = {});
 };
 
 // The default of LeadOptions::timeout. The extra nanosecond distinguishes it from an explicit 30 s.
@@ -158,6 +170,9 @@ struct LeadOptions {
   // Called on the client's thread for each such restart and each function that hangs, also without
   // `leave_on_hang`; must not block.
   std::function<void(uint32_t partition, const Error&)> on_error = nullptr;
+  // Gets the sentences that tell of trouble without a failure, such as a member that is blocked.
+  // Called on any thread; must not block. Empty: they are logged with glog.
+  std::function<void(const std::string& text)> on_warning = nullptr;
 };
 
 // Admin::DescribeOwners and OwnersWatch find the owners.

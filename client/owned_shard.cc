@@ -1,11 +1,15 @@
 #include "client/owned_shard.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 #include <variant>
 
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
 #include "client/channel_pool.h"
 #include "client/deadline.h"
+#include "client/get.h"
 #include "service/base/check.h"
 
 namespace quorum::client {
@@ -15,6 +19,24 @@ namespace {
 // busy function does not delay the tables of other shards.
 constexpr size_t kShardBacklogMax = size_t{1} << 20;
 constexpr size_t kShardEventBytes = 256;
+// The pause after a refused condition whose error names no later end of the log.
+constexpr Duration kConditionPauseMin = std::chrono::milliseconds(10);
+constexpr Duration kConditionPauseMax = std::chrono::seconds(1);
+
+Refused LostRefusal(const PartitionName& partition) {
+  return {NotSentError(google::rpc::FAILED_PRECONDITION,
+                       "this member has lost " + partition.ToString())};
+}
+
+Refused ValueConflict() {
+  Error error = ClientError(google::rpc::ABORTED,
+                            "the key has another value; read the table and decide again");
+  error.origin = Error::Origin::kServer;
+  error.reason = v1::ERROR_REASON_OFFSET_MISMATCH;
+  error.reason_name = "OFFSET_MISMATCH";
+  error.metadata["outcome"] = "refused";
+  return {std::move(error)};
+}
 
 // A named producer appends nothing more after these outcomes (producer.h).
 bool EndsProducer(const AppendOutcome& outcome) {
@@ -109,34 +131,77 @@ bool OwnedShard::AwaitState(State least, Duration time_max) {
 }
 
 AppendOutcome OwnedShard::Append(std::vector<v1::Record> records) {
-  if (state() == State::kLost) {
-    return Refused{NotSentError(google::rpc::FAILED_PRECONDITION,
-                                "this member has lost " + grant_.partition.ToString())};
+  return Send({grant_.partition, std::move(records)});
+}
+
+// The table has no offsets of deleted keys, so the condition is the position of the whole table.
+// The producer reports a conflict only if no attempt can commit any more; otherwise the shard is
+// lost.
+AppendOutcome OwnedShard::CompareAndSet(std::string key, std::optional<std::string> old,
+                                        std::optional<std::string> value,
+                                        std::vector<v1::Record> also) {
+  if (!fold_.has_value()) {
+    return Refused{NotSentError(google::rpc::INVALID_ARGUMENT,
+                                "Shard::CompareAndSet needs LeadOptions::tables and follow")};
   }
+  AppendSpec spec{grant_.partition, std::move(also)};
+  spec.same_keys = true;
+  v1::Record& own = *spec.records.emplace(spec.records.begin());
+  own.set_key(key);
+  if (value.has_value()) own.set_value(*std::move(value));
   const MonoTime until = DeadlineAfter(clock_.Now(), append_time_);
-  AppendOutcome outcome = producer_.AppendAndWait({grant_.partition, records});
+  for (Duration pause = kConditionPauseMin;; pause = std::min(2 * pause, kConditionPauseMax)) {
+    Pump(MonoTime::min(), State::kLost);
+    if (state() == State::kLost) return LostRefusal(grant_.partition);
+    const TableRow* row = Find(key);
+    if (row == nullptr ? old.has_value() : old != row->value) return ValueConflict();
+    const Offset position = table().next_offset;
+    spec.expected_offset = position;
+    spec.leader_epoch = table().last_epoch;
+    AppendOutcome outcome = Send(spec);
+    if (!IsConflict(outcome)) return outcome;
+    const Error& refusal = std::get<Refused>(outcome).error;
+    int64_t end = 0;
+    if (absl::SimpleAtoi(refusal.Detail("log_end"), &end) && Offset(end) > position) {
+      AwaitTable(Offset(end), Epoch(0), until);
+    } else {
+      AwaitTable(position + 1, Epoch(0), std::min(until, clock_.Now() + pause));
+    }
+    if (clock_.Now() >= until) {
+      return Refused{NotSentError(google::rpc::DEADLINE_EXCEEDED,
+                                  absl::StrCat("the table of ", grant_.partition.ToString(),
+                                               " has not caught up in time: ", refusal.message))};
+    }
+  }
+}
+
+AppendOutcome OwnedShard::Send(AppendSpec spec) {
+  if (state() == State::kLost) return LostRefusal(grant_.partition);
+  const MonoTime until = DeadlineAfter(clock_.Now(), append_time_);
+  AppendOutcome outcome = producer_.AppendAndWait(spec);
   const auto* committed = std::get_if<Committed>(&outcome);
   if (committed != nullptr && fold_.has_value()) {
-    AwaitApplied(committed->base_offset + static_cast<int64_t>(records.size()),
-                 committed->leader_epoch, until);
+    const Offset end = committed->base_offset + static_cast<int64_t>(spec.records.size());
+    // A function that does not see its own decision would make it again, so the shard ends instead.
+    if (!AwaitTable(end, committed->leader_epoch, until)) End(State::kLost);
   } else if (committed != nullptr && keeps_rows_) {
-    Apply(committed->base_offset, std::move(records));
+    Apply(committed->base_offset, std::move(spec.records));
   }
   if (EndsProducer(outcome)) End(State::kLost);
   return outcome;
 }
 
-// A function that does not see its own decision would make it again, so the shard ends instead.
-void OwnedShard::AwaitApplied(Offset end, Epoch epoch, MonoTime until) {
+bool OwnedShard::AwaitTable(Offset end, Epoch epoch, MonoTime until) {
   MonoTime late = clock_.Now() + ChannelPool::kProbeAfter;
   while (table().next_offset < end || table().last_epoch.value_or(epoch) < epoch) {
-    if (state() == State::kLost || clock_.Now() >= until) return End(State::kLost);
+    if (state() == State::kLost || clock_.Now() >= until) return false;
     if (clock_.Now() >= late) {
       on_demand_();
       late = clock_.Now() + ChannelPool::kProbeAfter;
     }
     Pump(std::min(until, late), State::kLost);
   }
+  return true;
 }
 
 std::set<std::string> OwnedShard::AwaitChanges(Duration time_max) {

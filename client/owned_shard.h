@@ -72,14 +72,19 @@ class OwnedShard final : public Shard {
   std::set<std::string> AwaitChanges(Duration time_max) override;
   void Fail(Error error) override;
   AppendOutcome Append(std::vector<v1::Record> records) override;
+  AppendOutcome CompareAndSet(std::string key, std::optional<std::string> old,
+                              std::optional<std::string> value,
+                              std::vector<v1::Record> also = {}) override;
 
  private:
   bool AwaitState(State least, Duration time_max);
   void Apply(Offset offset, std::vector<v1::Record> records);
   // Applies the result of TakeEvents to the table.
   void Pump(MonoTime until, State stop);
-  // Waits until the table has applied an append that ends at `end`. A timeout loses the shard.
-  void AwaitApplied(Offset end, Epoch epoch, MonoTime until);
+  // Appends, and brings the table up to date after a commit.
+  AppendOutcome Send(AppendSpec spec);
+  // Waits until the table has reached `end` and `epoch`. Returns false after a timeout or a loss.
+  bool AwaitTable(Offset end, Epoch epoch, MonoTime until);
 
   const Grant grant_;
   const bool keeps_rows_;

@@ -13,6 +13,11 @@
 #include <cstdint>
 
 #include "absl/strings/string_view.h"
+#include "service/base/key_hash.h"
+
+namespace quorum::v1 {
+class TopicDescription;
+}  // namespace quorum::v1
 
 namespace quorum::client {
 
@@ -21,5 +26,15 @@ uint32_t Murmur2(absl::string_view bytes);
 
 // The index of the key's partition. An empty key is a key too. CHECKs that the count is positive.
 uint32_t PartitionOfKey(absl::string_view key, uint32_t partition_count);
+
+// The partitioner that a value of the setting key.partitioner names. An empty value means kNone. An
+// unknown one means kMurmur2, because such a topic still refuses keys in the wrong partition.
+KeyPartitioner PartitionerNamed(absl::string_view setting);
+// The same for a result of Admin::DescribeTopic.
+KeyPartitioner PartitionerOf(const v1::TopicDescription& topic);
+
+// As PartitionOfKey, but kPrefix hashes only the key's first component.
+uint32_t PartitionUnder(KeyPartitioner partitioner, absl::string_view key,
+                        uint32_t partition_count);
 
 }  // namespace quorum::client

@@ -20,7 +20,7 @@ size_t PayloadBytes(const v1::Record& record) {
 }  // namespace
 
 void BatchQueue::Accept(TailEvent event) {
-  if (failure_.has_value() || has_reached_end_) return;
+  if (failure_.has_value() || has_reached_end_ || snapshot_end_.has_value()) return;
   if (auto* records = std::get_if<TailRecords>(&event)) {
     AcceptRecords(*records);
   } else if (const auto* progress = std::get_if<TailProgress>(&event)) {
@@ -28,7 +28,11 @@ void BatchQueue::Accept(TailEvent event) {
   } else if (const auto* failed = std::get_if<TailFailure>(&event)) {
     failure_ = failed->error;
   } else if (const auto* reset = std::get_if<TailReset>(&event)) {
-    if (start_.has_value()) failure_ = PositionRemovedError(reset->offset, reset->kind);
+    if (start_.has_value()) {
+      failure_ = PositionRemovedError(reset->offset, reset->kind);
+    } else if (is_compacted_ && reset->snapshot) {
+      snapshot_end_ = GroupPosition{topic_id_, reset->offset, std::nullopt};
+    }
   }
 }
 
@@ -55,6 +59,7 @@ void BatchQueue::AcceptRecords(TailRecords& event) {
 // The first progress of a whole log names offset 0. That lies below the first record, so it would
 // be gone after a restore.
 void BatchQueue::AcceptProgress(const TailProgress& event) {
+  topic_id_ = event.topic_id;
   if (!event.next_offset.has_value()) return;
   has_reached_end_ = end_.has_value() && *event.next_offset >= *end_;
   if (!start_.has_value() && (has_reached_end_ || (event.caught_up && event.stalled.empty()))) {

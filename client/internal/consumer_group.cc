@@ -8,6 +8,8 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "client/internal/shell_words.h"
+#include "client/partitioner.h"
 
 namespace quorum::client {
 namespace {
@@ -78,26 +80,39 @@ std::string SettingOf(const Topic& topic, const std::string& name) {
   return found == topic.config().end() ? "" : found->second;
 }
 
+bool IsCompacted(const Topic& topic) { return SettingOf(topic, "cleanup.policy") == "compact"; }
+
 std::optional<GroupFault> FindInputFault(const Topic& input, const std::string& group) {
   if (input.name() == group) {
     return GroupFault{"the group is the input itself", "name another topic as the group"};
   }
-  const std::string policy = SettingOf(input, "cleanup.policy");
-  if (policy != "compact" && policy != "snapshot") return std::nullopt;
+  if (SettingOf(input, "cleanup.policy") == "snapshot") {
+    return GroupFault{
+        input.name() +
+            " has cleanup.policy=snapshot, and the snapshot that replaces its records "
+            "is no sequence of events",
+        "follow it with quorumctl tail, or use a compacted topic and watch"};
+  }
+  int64_t history_ms = 0;
+  const bool has_history =
+      absl::SimpleAtoi(SettingOf(input, "history.ms"), &history_ms) && history_ms > 0;
+  if (!IsCompacted(input) || has_history) return std::nullopt;
   return GroupFault{
-      absl::StrCat(input.name(), " has cleanup.policy=", policy,
-                   ", and the snapshot that replaces its records is no sequence of events"),
-      policy == "compact" ? "follow its keys with quorumctl watch " + input.name()
-                          : "follow it with quorumctl tail, or use a compacted topic and watch"};
+      input.name() +
+          " has cleanup.policy=compact and no history.ms, so a compaction may remove "
+          "a change before the group has read it",
+      absl::StrCat("follow its keys with ", QuorumctlCommand("watch", {input.name()}),
+                   ", or keep its changes for a day: ",
+                   QuorumctlCommand("topic alter", {input.name()}, "--config=history.ms=1d"))};
 }
 
 std::optional<GroupFault> FindGroupFault(const Topic& group) {
   const std::string advice =
       "name a topic with cleanup.policy=compact and without key.partitioner as the group";
-  if (SettingOf(group, "cleanup.policy") != "compact") {
+  if (!IsCompacted(group)) {
     return GroupFault{absl::StrCat("the group ", group.name(), " is not compacted"), advice};
   }
-  if (SettingOf(group, "key.partitioner") != "murmur2") return std::nullopt;
+  if (PartitionerOf(group) == KeyPartitioner::kNone) return std::nullopt;
   return GroupFault{absl::StrCat("the group ", group.name(),
                                  " has key.partitioner, so only one partition takes a position"),
                     advice};

@@ -34,6 +34,8 @@ struct GroupFault {
   std::string advice;
 };
 
+bool IsCompacted(const Topic& topic);
+
 // Why no group of this name can consume the input.
 std::optional<GroupFault> FindInputFault(const Topic& input, const std::string& group);
 // Why the topic cannot hold positions.

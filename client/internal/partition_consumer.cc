@@ -1,5 +1,7 @@
 #include "client/internal/partition_consumer.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
@@ -52,6 +54,10 @@ class PartitionConsumer {
   PartitionOutcome FailRead(const Error& error) const;
   PartitionOutcome FailPosition(const Error& error, const std::string& text) const;
   PartitionOutcome Fail(Kind kind, Error error, const std::string& text) const;
+  std::string Prefixed(const std::string& text) const {
+    return absl::StrCat("consume ", call_.topic, ":", index_, " in group ", call_.group, ": ",
+                        text);
+  }
   // The arguments of quorumctl's put and delete for this partition's position.
   std::string KeyArguments() const {
     return absl::StrCat(call_.group, ":", index_, " ", call_.topic);
@@ -75,10 +81,17 @@ PartitionOutcome PartitionConsumer::Run() {
   spec.min_offset = plan_.end;
   if (Step ended = Load(&spec)) return *ended;
   ShardFeed feed(call_.client.core()->loop, call_.mux, shard_, spec);
-  BatchQueue queue(position_, plan_.end);
+  BatchQueue queue(position_, plan_.end, call_.is_compacted.load());
   while (IsActive()) {
     Step ended;
-    if (!position_.has_value() && queue.start().has_value()) {
+    if (const std::optional<GroupPosition> behind = queue.TakeSnapshotEnd()) {
+      call_.Warn(Prefixed(absl::StrCat("no position is stored, so the group starts at offset ",
+                                       behind->offset.value(),
+                                       "; the changes below it are compacted into a snapshot")));
+      spec.start = behind->offset;
+      spec.topic_id = behind->topic_id;
+      feed.Reopen(spec);
+    } else if (!position_.has_value() && queue.start().has_value()) {
       // Without a position, records could expire unnoticed.
       topic_id_ = queue.start()->topic_id;
       ended = Store(*queue.start());
@@ -225,12 +238,16 @@ PartitionOutcome PartitionConsumer::FailPosition(const Error& error,
 }
 
 PartitionOutcome PartitionConsumer::Fail(Kind kind, Error error, const std::string& text) const {
-  error.message =
-      absl::StrCat("consume ", call_.topic, ":", index_, " in group ", call_.group, ": ", text);
+  error.message = Prefixed(text);
   return {kind, std::move(error)};
 }
 
 }  // namespace
+
+void ConsumeCall::Warn(const std::string& text) const {
+  if (options.on_warning) return options.on_warning(text);
+  LOG(WARNING) << "quorum: " << text;
+}
 
 PartitionOutcome ConsumePartition(const ConsumeCall& call, const ConsumePlan& plan,
                                   OwnedShard& shard) {

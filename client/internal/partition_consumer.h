@@ -35,6 +35,11 @@ struct ConsumeCall {
   const std::shared_ptr<TailMux> mux;
   // No new batch begins once this is true.
   std::atomic<bool> stopping{false};
+  // As of the latest look at the input.
+  std::atomic<bool> is_compacted{false};
+
+  // See ConsumeOptions::on_warning.
+  void Warn(const std::string& text) const;
 };
 
 struct ConsumePlan {

@@ -26,6 +26,9 @@ class ShardFeed {
   ShardFeed(const ShardFeed&) = delete;
   ShardFeed& operator=(const ShardFeed&) = delete;
 
+  // Replaces the tail, and drops the events of the old one.
+  void Reopen(const TailSpec& spec);
+
   // Returns the events that have arrived. If there is none, `waits` waits for one while the shard
   // is owned.
   std::deque<TailEvent> Take(bool waits);
@@ -39,9 +42,11 @@ class ShardFeed {
     bool is_suspended = false;
   };
 
+  void Open(const std::shared_ptr<TailMux>& mux, const TailSpec& spec);
+
   EventLoop& loop_;
   OwnedShard& shard_;
-  const std::shared_ptr<Subscription> subscription_ = std::make_shared<Subscription>();
+  std::shared_ptr<Subscription> subscription_;
 };
 
 }  // namespace quorum::client

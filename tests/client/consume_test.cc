@@ -142,5 +142,45 @@ TEST(ConsumeTest, BadOptions_AreNamedBeforeAnyCall) {
   EXPECT_THAT(refusal({}), HasSubstr("bootstrap"));
 }
 
+TEST(BatchQueueTest, SnapshotOfKeys_IsSkippedOnlyWithoutAPosition) {
+  const TailReset reset{true, Offset(40), v1::SNAPSHOT_KIND_COMPACTED};
+  TailRecords state = RecordsAt({3});
+  state.in_snapshot = true;
+  BatchQueue fresh(std::nullopt, std::nullopt, /*is_compacted=*/true);
+  fresh.Accept(ProgressAt(0, /*caught_up=*/false));
+  fresh.Accept(reset);
+  fresh.Accept(state);
+  EXPECT_EQ(fresh.TakeSnapshotEnd().value().ToJson(), R"({"topicId":"7","offset":"40"})");
+  fresh.Accept(RecordsAt({41}));
+  EXPECT_THAT(TakeOffsets(fresh, 10), ElementsAre(41));
+  EXPECT_FALSE(fresh.failure().has_value());
+
+  BatchQueue late(GroupPosition{7, Offset(3), std::nullopt}, std::nullopt, /*is_compacted=*/true);
+  late.Accept(reset);
+  EXPECT_FALSE(late.TakeSnapshotEnd().has_value());
+  EXPECT_EQ(WhyGone(late.failure().value()), "the records below offset 40 were removed");
+}
+
+TEST(ConsumerGroupTest, CompactedInput_NeedsAHistory) {
+  Topic input;
+  input.set_name("cfg");
+  (*input.mutable_config())["cleanup.policy"] = "compact";
+  EXPECT_THAT(FindInputFault(input, "audit").value().advice,
+              testing::EndsWith("quorumctl topic alter cfg --config=history.ms=1d"));
+  (*input.mutable_config())["history.ms"] = "0";
+  EXPECT_TRUE(FindInputFault(input, "audit").has_value());
+  (*input.mutable_config())["history.ms"] = "1000";
+  EXPECT_FALSE(FindInputFault(input, "audit").has_value());
+}
+
+TEST(ConsumerGroupTest, GroupWithAnyPartitioner_IsRefused) {
+  Topic group;
+  (*group.mutable_config())["cleanup.policy"] = "compact";
+  for (const std::string setting : {"none", "murmur2", "prefix", "newer"}) {
+    (*group.mutable_config())["key.partitioner"] = setting;
+    EXPECT_EQ(FindGroupFault(group).has_value(), setting != "none") << setting;
+  }
+}
+
 }  // namespace
 }  // namespace quorum::client

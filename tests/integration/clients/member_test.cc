@@ -16,6 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
 #include "client/consumer.h"
+#include "client/get.h"
 #include "client/lead.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
@@ -112,6 +113,29 @@ TEST_F(MemberTest, BusyShard_DelaysNoOtherTable_AndMissesNoRecord) {
   for (int i = 0; i < 16; ++i) Put(0, absl::StrCat("large", i), std::string(500'000, 'x'));
   Put(1, "last");
   EXPECT_EQ(changes.Take(), 17U);
+}
+
+TEST_F(MemberTest, CompareAndSet_InABusyPartition_ConflictsOnlyOnItsOwnKey) {
+  LeadOptions options;
+  options.follow = true;
+  Waiter<bool> done;
+  Member member(*client_, "jobs", options, [&](Shard& shard) {
+    if (shard.grant().partition.index != 0) return;
+    std::optional<std::string> old;
+    for (int round = 0; round < 20; ++round) {
+      producer_->Append({{"jobs", 0}, {client::RecordOf("other", "x")}},
+                        [](const client::AppendOutcome&) {});
+      const std::string value = absl::StrCat(round);
+      EXPECT_TRUE(std::holds_alternative<client::Committed>(shard.CompareAndSet("k", old, value)));
+      old = value;
+    }
+    Put(0, "k", "foreign");
+    EXPECT_TRUE(client::IsConflict(shard.CompareAndSet("k", old, "lost update")));
+    EXPECT_TRUE(std::holds_alternative<client::Committed>(
+        shard.CompareAndSet("k", "foreign", std::nullopt)));
+    done.Give(shard.Find("k") == nullptr);
+  });
+  EXPECT_TRUE(done.Take());
 }
 
 TEST_F(MemberTest, AddedPartition_BecomesAShardWithoutARestart) {
