@@ -9,6 +9,7 @@
 #include <atomic>
 #include <memory>
 #include <set>
+#include <utility>
 #include <variant>
 
 #include "absl/base/thread_annotations.h"
@@ -16,10 +17,13 @@
 #include "client/admin.h"
 #include "client/deadline.h"
 #include "client/internal/consumer_group.h"
+#include "client/internal/member_waits.h"
 #include "client/internal/partition_consumer.h"
+#include "client/internal/shell_words.h"
 #include "client/option_checks.h"
 #include "client/owned_shard.h"
 #include "client/quorum_client.h"
+#include "client/retry_policy.h"
 #include "client/waiter.h"
 #include "service/base/mutex.h"
 
@@ -61,6 +65,8 @@ class ConsumeRun {
   void Own(OwnedShard& shard);
   PartitionOutcome Work(OwnedShard& shard) const;
   void Report(uint32_t partition, const Error& error) const;
+  // Counts a failed partition as finished, so that it starves no other one.
+  void GiveUp(uint32_t partition, const Error& error);
   void End(Error error);
 
   ConsumeCall& call_;
@@ -68,12 +74,15 @@ class ConsumeRun {
   // Constant once the member exists.
   uint32_t first_partition_count_ = 0;
   TopicOffsets ends_;
+  MonoTime ends_deadline_;
 
   std::atomic<uint32_t> partition_count_{0};
   Mutex mutex_;
   size_t working_ ABSL_GUARDED_BY(mutex_) = 0;
   std::set<uint32_t> finished_ ABSL_GUARDED_BY(mutex_);
   std::optional<Error> error_ ABSL_GUARDED_BY(mutex_);
+  // With `until_end`: the partition that has failed first, and its error.
+  std::optional<std::pair<uint32_t, Error>> first_failure_ ABSL_GUARDED_BY(mutex_);
 
   // These belong to the caller's thread.
   bool keeps_standbys_ = false;
@@ -91,6 +100,7 @@ LeadOptions ConsumeRun::MemberOptions() const {
   lead.timeout = call_.options.timeout;
   lead.append_timeout = kTimeMax;
   lead.on_retry = call_.options.on_retry;
+  lead.on_warning = call_.options.on_warning;
   lead.restart_on_error = !call_.options.until_end;
   lead.on_error = [this](uint32_t partition, const Error& error) { Report(partition, error); };
   return lead;
@@ -109,10 +119,11 @@ std::optional<Error> ConsumeRun::LookAtTopics(Duration timeout) {
   if (!group.ok()) {
     Error error = group.error();
     if (error.reason != v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) return error;
-    error.message = Prefixed(
-        absl::StrCat("the group's topic does not exist; create it: quorumctl topic create ",
-                     call_.group, " --partitions=", input.value().partition_count(),
-                     " --config=cleanup.policy=compact --config=segment.bytes=1MiB"));
+    const std::string flags =
+        absl::StrCat("--partitions=", input.value().partition_count(),
+                     " --config=cleanup.policy=compact --config=segment.bytes=1MiB");
+    error.message = Prefixed("the group's topic does not exist; create it: " +
+                             QuorumctlCommand("topic create", {call_.group}, flags));
     return error;
   }
   keeps_standbys_ = SettingOf(group.value(), "lead.standbys") == "1";
@@ -121,12 +132,18 @@ std::optional<Error> ConsumeRun::LookAtTopics(Duration timeout) {
   return std::nullopt;
 }
 
+// The first call is short, because it waits for partitions without a leader. Each of those asks
+// again on its own thread.
 std::optional<Error> ConsumeRun::ListEnds() {
-  Result<TopicOffsets> listed = admin_.ListOffsets(call_.topic, {}, CallOf(call_.options.timeout));
-  if (!listed.ok()) return listed.error();
-  for (const PartitionOffsets& entry : listed.value().partitions()) {
-    if (entry.has_error()) return EntryErrorOf(entry);
+  const Duration timeout = call_.options.timeout;
+  ends_deadline_ = DeadlineAfter(Now(), timeout);
+  Result<TopicOffsets> listed =
+      admin_.ListOffsets(call_.topic, {}, CallOf(std::min(timeout, kConsumeLookupTime)));
+  if (!listed.ok() && timeout > kConsumeLookupTime &&
+      RetryPolicy::MayRepeat(CallKind::kRead, listed.error())) {
+    listed = admin_.ListOffsets(call_.topic, {}, CallOf(timeout));
   }
+  if (!listed.ok()) return listed.error();
   ends_ = std::move(listed.value());
   return std::nullopt;
 }
@@ -196,6 +213,8 @@ void ConsumeRun::Own(OwnedShard& shard) {
   // Lead ignores a failure after a revoke, and a stop must not turn into one.
   if (call_.stopping || shard.state() == Shard::State::kRevoked) {
     Report(partition, outcome.error);
+  } else if (call_.options.until_end) {
+    GiveUp(partition, outcome.error);
   } else {
     shard.Fail(outcome.error);
   }
@@ -206,9 +225,16 @@ PartitionOutcome ConsumeRun::Work(OwnedShard& shard) const {
   ConsumePlan plan{call_.options.start};
   if (call_.options.until_end) {
     for (const PartitionOffsets& entry : ends_.partitions()) {
-      if (entry.partition() == partition) plan.end = Offset(entry.latest_offset());
+      if (entry.partition() != partition) continue;
+      if (entry.has_error()) {
+        plan.end_deadline = ends_deadline_;
+      } else {
+        plan.end = Offset(entry.latest_offset());
+      }
     }
-    if (!plan.end.has_value()) return {PartitionOutcome::Kind::kFinished};
+    if (!plan.end.has_value() && !plan.end_deadline.has_value()) {
+      return {PartitionOutcome::Kind::kFinished};
+    }
     plan.topic_id = ends_.topic_id();
     return ConsumePartition(call_, plan, shard);
   }
@@ -225,6 +251,17 @@ PartitionOutcome ConsumeRun::Work(OwnedShard& shard) const {
 void ConsumeRun::Report(uint32_t partition, const Error& error) const {
   if (call_.options.on_error) return call_.options.on_error(partition, error);
   LOG(WARNING) << "quorum: " << error.ToString();
+}
+
+void ConsumeRun::GiveUp(uint32_t partition, const Error& error) {
+  bool is_first = false;
+  {
+    MutexLock lock(&mutex_);
+    finished_.insert(partition);
+    is_first = !first_failure_.has_value();
+    if (is_first) first_failure_.emplace(partition, error);
+  }
+  if (!is_first) Report(partition, error);
 }
 
 void ConsumeRun::End(Error error) {
@@ -249,9 +286,13 @@ std::optional<Error> ConsumeRun::Run() {
   }
   call_.stopping = true;
   member.Leave();
-  const std::optional<Error> of_member = member.Wait();
+  std::optional<Error> result = member.Wait();
   MutexLock lock(&mutex_);
-  return error_.has_value() ? error_ : of_member;
+  if (error_.has_value()) result = error_;
+  if (!first_failure_.has_value()) return result;
+  if (!result.has_value()) return first_failure_->second;
+  Report(first_failure_->first, first_failure_->second);
+  return result;
 }
 
 }  // namespace
@@ -263,6 +304,17 @@ Shard::State Batch::state() const { return shard_.state(); }
 bool Batch::AwaitLoss(Duration time_max) const { return shard_.AwaitLoss(time_max); }
 
 MonoTime Batch::lease_end() const { return shard_.lease_end(); }
+
+void Batch::RestartClock() const {
+  const MonoTime now = shard_.clock().Now();
+  shard_.waits().End(MemberWaits::Kind::kBatch, input_, now);
+  shard_.waits().Note(MemberWaits::Kind::kBatch, input_, "", now);
+}
+
+Error WithoutSkipAdvice(Error error) {
+  error.metadata[kNoSkipAdviceDetail] = "true";
+  return error;
+}
 
 std::optional<Error> Consume(const QuorumClient& client, const std::string& topic,
                              const std::string& group, const ConsumeOptions& options,

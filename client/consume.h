@@ -15,15 +15,19 @@
 //   2. Only a success of the handler advances the position. The next batch of the partition follows
 //      when that position is committed, so a crash repeats at most one batch of each partition.
 //   3. A revoke or a stop waits for the running handlers. It repeats nothing if they return within
-//      the group's lead.timeout.ms, and at a stop also within `timeout`.
-//   4. A failure pauses only its partition, with exponential backoff. The batches then begin again
-//      with one record, and double with each success, so a bad record ends up failing alone.
+//      the group's lead.timeout.ms. A batch that takes longer causes a warning.
+//   4. A failure pauses only its partition, with an exponential backoff that a stored batch
+//      resets. The batches then begin again with one record, and double with each success, so a bad
+//      record ends up failing alone.
 //   5. No record is skipped. A position whose records are gone pauses its partition too.
 // A compacted input needs history.ms. The group gets each of its changes, and a deletion is a
 // record without a value. A partition without a stored position starts behind the input's snapshot.
 //
 // A frozen member may finish its batch beside its successor. So the handler's effects need the
 // fencing token, or must be idempotent.
+//
+// Memory: a partition that is behind holds its batch, about 1 MiB of further records, and up to
+// three messages of at most 4 MiB each.
 //
 // Thread: any, but not a callback of the client. The handler runs on one thread for each partition.
 // Ownership: the client must live until the call returns.
@@ -42,6 +46,7 @@
 #include "client/client_options.h"
 #include "client/error.h"
 #include "client/lead.h"
+#include "client/partition_name.h"
 #include "client/tail_event.h"
 #include "client/tail_spec.h"
 #include "service/base/time.h"
@@ -55,8 +60,8 @@ class QuorumClient;
 class Batch {
  public:
   // Only Consume makes batches.
-  Batch(OwnedShard& shard, std::vector<TailRecord> records)
-      : shard_(shard), records_(std::move(records)) {}
+  Batch(OwnedShard& shard, PartitionName input, std::vector<TailRecord> records)
+      : shard_(shard), input_(std::move(input)), records_(std::move(records)) {}
 
   // The index of the input's partition.
   uint32_t partition() const { return grant().partition.index; }
@@ -73,24 +78,36 @@ class Batch {
   // As Shard::lease_end.
   MonoTime lease_end() const;
 
+  // For a handler that waits for its turn. The time before this call neither makes later batches
+  // smaller nor counts towards the warning about a slow batch.
+  void RestartClock() const;
+
  private:
   OwnedShard& shard_;
+  const PartitionName input_;
   const std::vector<TailRecord> records_;
 };
 
 // Returns nothing after a success.
 using BatchHandler = std::function<std::optional<Error>(const Batch&)>;
 
+// Marks a handler's failure for which the records are not to blame, as after a signal. Its message
+// then suggests no command that skips a record.
+Error WithoutSkipAdvice(Error error);
+
 struct ConsumeOptions {
   // As LeadOptions::member.
   std::string member = {};
   // A batch has the records that have arrived, up to this number and about 1 MiB. At least 1.
+  // Batches stay smaller if the handler would need more than a third of the group's
+  // lead.timeout.ms.
   size_t batch_records_max = 1000;
   // Where a partition without a stored position starts; not an offset. With TailFromLatest,
   // partitions that are added during the call still start at their first record.
   TailStart start = TailFromEarliest{};
   // True: the call returns when the member's partitions have reached the ends that they had at its
-  // start, or with the first failure.
+  // start. A partition that fails is not retried, and the call returns the first such failure after
+  // the other partitions have finished.
   bool until_end = false;
   // Called often, on the caller's thread. If it returns true, the member leaves its group, and the
   // call returns without an error.
@@ -103,6 +120,10 @@ struct ConsumeOptions {
   Duration timeout = std::chrono::seconds(30);
   std::function<void(const RetryNotice&)> on_retry = nullptr;
   std::function<void(const std::string& text)> on_warning = nullptr;
+
+  // Replaces lead.timeout.ms in the rule of `batch_records_max` if it is shorter. Set it if the
+  // program waits less long for its handlers at a stop. Not negative.
+  std::optional<Duration> batch_time_max = {};
 };
 
 // Returns when no handler runs any more. Errors: UNKNOWN_TOPIC_OR_PARTITION if a topic is missing,

@@ -4,19 +4,25 @@
 
 #include "client/append_spec.h"
 #include "client/deadline.h"
+#include "client/internal/member_waits.h"
 #include "client/member_core.h"
 #include "client/quorum_client.h"
 #include "service/base/check.h"
+#include "service/base/system_clock.h"
 
 namespace quorum::client {
 namespace {
 
-ProducerOptions ProducerOptionsOf(const LeadOptions& lead) {
+ProducerOptions ProducerOptionsOf(const LeadOptions& lead,
+                                  const std::shared_ptr<MemberWaits>& waits) {
   ProducerOptions options;
   // The producer only adopts grants, so it never sends this name.
   options.name = "lead";
   options.timeout = AppendTimeOf(lead);
-  options.on_retry = lead.on_retry;
+  options.on_retry = [waits, on_retry = lead.on_retry](const RetryNotice& notice) {
+    waits->NoteAppendRetry(notice.error.ToString(), SystemClock().Now());
+    if (on_retry) on_retry(notice);
+  };
   return options;
 }
 
@@ -56,8 +62,9 @@ AppendOutcome Shard::CompareAndSet(std::string /*key*/, std::optional<std::strin
 }
 
 Member::Member(const QuorumClient& client, std::string topic, LeadOptions options, Work work)
-    : producer_(client, ProducerOptionsOf(options)),
-      core_(std::make_shared<MemberCore>(*client.core(), producer_, std::move(topic),
+    : waits_(std::make_shared<MemberWaits>()),
+      producer_(client, ProducerOptionsOf(options, waits_)),
+      core_(std::make_shared<MemberCore>(*client.core(), producer_, waits_, std::move(topic),
                                          std::move(options), std::move(work))) {
   core_->loop().Post([core = core_] { core->Start(); });
 }

@@ -50,6 +50,7 @@
 namespace quorum::client {
 
 class MemberCore;
+class MemberWaits;
 class QuorumClient;
 
 // The coordinator's assignment of one partition to a member.
@@ -149,8 +150,9 @@ struct LeadOptions {
   // Memory for the rows that one table reads from the log, in bytes.
   size_t table_bytes_max = size_t{4} << 30;
 
-  // The timeout for the first join and for leaving. A member that has joined once retries later
-  // joins forever. Positive.
+  // The timeout for the first join and for leaving. For leaving, it begins when all functions have
+  // returned, or after `lead.timeout.ms`. A member that has joined once retries later joins
+  // forever. Positive.
   Duration timeout = kLeadTimeoutDefault;
   // Called on the client's thread before a stream or an append is retried; must not block.
   std::function<void(const RetryNotice&)> on_retry = nullptr;
@@ -170,8 +172,8 @@ struct LeadOptions {
   // Called on the client's thread for each such restart and each function that hangs, also without
   // `leave_on_hang`; must not block.
   std::function<void(uint32_t partition, const Error&)> on_error = nullptr;
-  // Gets the sentences that tell of trouble without a failure, such as a member that is blocked.
-  // Called on any thread; must not block. Empty: they are logged with glog.
+  // Gets the sentences that tell of trouble without a failure, such as one every 10 s while the
+  // member is blocked. Called on any thread; must not block. Empty: they are logged with glog.
   std::function<void(const std::string& text)> on_warning = nullptr;
 };
 
@@ -194,8 +196,8 @@ class Member {
 
   // Waits until the member has ended and all its functions have returned. Returns nothing after
   // Leave. Errors: the non-retriable ones of Lead in lead.proto, such as MEMBER_REPLACED; those of
-  // a KeyedTable; that of Shard::Fail; and the last failure if the first join does not succeed in
-  // time.
+  // a KeyedTable; that of Shard::Fail; the code RESOURCE_EXHAUSTED if a function gets no thread;
+  // and the last failure if the first join does not succeed in time.
   std::optional<Error> Wait();
   // Waits at most for `time_max`. Returns true if Wait would return at once.
   bool AwaitEnd(Duration time_max);
@@ -206,6 +208,7 @@ class Member {
   const std::string& id() const;
 
  private:
+  const std::shared_ptr<MemberWaits> waits_;
   Producer producer_;
   const std::shared_ptr<MemberCore> core_;
 };

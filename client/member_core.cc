@@ -1,11 +1,14 @@
 #include "client/member_core.h"
 
+#include <glog/logging.h>
 #include <sys/random.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cstring>
+#include <functional>
 #include <set>
 #include <utility>
 
@@ -25,6 +28,7 @@ constexpr Duration kJoinPatienceMin = std::chrono::seconds(1);
 constexpr Duration kRestartPauseMin = std::chrono::milliseconds(100);
 constexpr Duration kRestartPauseMax = std::chrono::seconds(10);
 constexpr Duration kFailureMemory = std::chrono::minutes(1);
+constexpr Duration kLongWaitsLookMax = std::chrono::seconds(1);
 
 // Not from the client's seed, because two copies of a program may have the same one.
 uint64_t RandomInstance() {
@@ -53,6 +57,35 @@ v1::Holding HoldingOf(const Grant& grant) {
   return holding;
 }
 
+v1::DescribeOwnersRequest OwnersRequestOf(const std::string& topic, const std::string& name) {
+  v1::DescribeOwnersRequest request;
+  request.set_topic(topic);
+  request.set_name(name);
+  return request;
+}
+
+void* RunFunctionThread(void* body) {
+  const std::unique_ptr<std::function<void()>> owned(static_cast<std::function<void()>*>(body));
+  (*owned)();
+  return nullptr;
+}
+
+// Returns an errno, or 0. The standard library would end the process if no thread is left.
+int StartFunctionThread(std::function<void()> body, pthread_t* thread) {
+  auto* const passed = new std::function<void()>(std::move(body));
+  const int error = pthread_create(thread, nullptr, &RunFunctionThread, passed);
+  if (error != 0) delete passed;
+  return error;
+}
+
+Error NoThreadError(const PartitionName& partition, int error) {
+  return ClientError(
+      google::rpc::RESOURCE_EXHAUSTED,
+      absl::StrCat("cannot start a thread for ", partition.ToString(), ": ", std::strerror(error),
+                   "; each owned partition needs one, so raise the limit of tasks "
+                   "(ulimit -u, TasksMax or pids.max), or run more members"));
+}
+
 }  // namespace
 
 bool MemberCore::PartitionState::RunsGrant() const {
@@ -60,15 +93,17 @@ bool MemberCore::PartitionState::RunsGrant() const {
          running->grant().leader_epoch == grant->leader_epoch;
 }
 
-MemberCore::MemberCore(ClientCore& client, Producer& producer, std::string topic,
-                       LeadOptions options, Member::Work work)
+MemberCore::MemberCore(ClientCore& client, Producer& producer, std::shared_ptr<MemberWaits> waits,
+                       std::string topic, LeadOptions options, Member::Work work)
     : client_(client),
       producer_(producer),
+      waits_(std::move(waits)),
       topic_(std::move(topic)),
       options_(std::move(options)),
       work_(std::move(work)),
       instance_(RandomInstance()),
-      id_(options_.member.empty() ? MadeMemberId(instance_) : options_.member) {}
+      id_(options_.member.empty() ? MadeMemberId(instance_) : options_.member),
+      unowned_(client, OwnersRequestOf(topic_, options_.name), *waits_) {}
 
 void MemberCore::Start() {
   if (client_.bad_option.has_value()) return Stop(*client_.bad_option);
@@ -82,6 +117,7 @@ void MemberCore::Start() {
     Stop(last_failure_.value_or(ClientError(google::rpc::DEADLINE_EXCEEDED,
                                             "timed out waiting for the group coordinator")));
   });
+  LookForLongWaits();
   OpenFlow();
 }
 
@@ -98,8 +134,11 @@ void MemberCore::OpenFlow() {
     if (joined_ && flow_->has_abandoned()) no_forward_until_ = loop().Now() + timeout_ / 3;
     joined_ = false;
     last_failure_ = notice.error;
+    waits_->Note(MemberWaits::Kind::kJoin, {topic_, 0},
+                 "no coordinator answers: " + notice.error.ToString(), loop().Now());
     if (options_.on_retry) options_.on_retry(notice);
   };
+  waits_->Note(MemberWaits::Kind::kJoin, {topic_, 0}, "no coordinator answers", loop().Now());
   flow_ = std::make_shared<Flow>(client_, PartitionName{topic_, 0}, CallOptions{kTimeMax, on_retry},
                                  std::move(steps));
   flow_->Start();
@@ -110,6 +149,7 @@ void MemberCore::OnFlowEnd(const Error* error) {
   if (leaving_) return Stop(std::nullopt);
   flow_ = nullptr;
   joined_ = false;
+  waits_->End(MemberWaits::Kind::kJoin, {topic_, 0}, loop().Now());
   lease_end_ = keep_tables_until_ = MonoTime::min();
   releases_.clear();
   for (auto& [partition, place] : partitions_) {
@@ -127,8 +167,14 @@ void MemberCore::Leave() {
   const bool hands_over = loop().Now() < lease_end_.load() &&
                           std::any_of(partitions_.begin(), partitions_.end(), is_owned);
   if (!joined_ && !hands_over) return Stop(std::nullopt);
-  Set(&limit_, options_.timeout, [this] { Stop(std::nullopt); });
+  Set(&limit_, timeout_, [this] { LimitLeave(); });
+  if (working_ == 0) LimitLeave();
   if (joined_) SendLeave();
+}
+
+void MemberCore::LimitLeave() {
+  if (stopped_ || std::exchange(is_leave_limited_, true)) return;
+  Set(&limit_, options_.timeout, [this] { Stop(std::nullopt); });
 }
 
 void MemberCore::SendJoin() {
@@ -190,12 +236,13 @@ void MemberCore::OnJoined(const v1::LeadResponse::Joined& joined) {
   joined_ = true;
   no_forward_until_ = MonoTime::min();
   if (joined.has_topic_id()) topic_id_ = joined.topic_id();
+  partition_count_ = joined.partition_count();
   timeout_ = JoinedDuration(joined.timeout());
   heartbeat_interval_ = JoinedDuration(joined.heartbeat_interval());
   flow_->MarkHealthy();
   flow_->ExpectWithin(ResponseTimeout());
   if (options_.tables && !tables_.has_value()) {
-    tables_.emplace(client_, topic_, topic_id_, options_,
+    tables_.emplace(client_, topic_, topic_id_, options_, *waits_,
                     ShardTables::Steps{[this](uint32_t partition) { Advance(partition); },
                                        [this](const Error& error) { Stop(error); },
                                        [this](uint32_t partition, const Error& error) {
@@ -252,6 +299,7 @@ void MemberCore::OnGrant(const v1::LeadResponse::Grant::Partition& granted) {
 void MemberCore::OnAlive(uint64_t number) {
   const auto beat = heartbeats_.find(number);
   if (beat == heartbeats_.end()) return;
+  waits_->End(MemberWaits::Kind::kJoin, {topic_, 0}, loop().Now());
   const bool had_lease = loop().Now() < lease_end_.load();
   LoseAllIfLeaseIsOver();
   lease_end_ = beat->second + timeout_ / 10 * 9;
@@ -301,7 +349,7 @@ void MemberCore::Advance(uint32_t partition) {
   if (loop().Now() < place.failed_at + place.pause) return;
   if (place.grant.has_value() && place.running == nullptr && loop().Now() < lease_end_.load() &&
       (!tables_.has_value() || tables_->IsComplete(*place.grant))) {
-    Run(partition);
+    if (!Run(partition)) return;
   }
   if (tables_.has_value()) {
     if (place.grant.has_value() && !place.RunsGrant()) {
@@ -324,7 +372,7 @@ void MemberCore::AdvanceAll() {
   for (const auto& [partition, place] : partitions_) Advance(partition);
 }
 
-void MemberCore::Run(uint32_t partition) {
+bool MemberCore::Run(uint32_t partition) {
   PartitionState& place = partitions_[partition];
   std::optional<TableState> table;
   if (tables_.has_value()) table = tables_->Take(partition);
@@ -332,31 +380,49 @@ void MemberCore::Run(uint32_t partition) {
   const TailSpec rest = follows ? RestOf(place.grant->partition, *table) : TailSpec();
   producer_.Adopt(place.grant->partition, place.grant->producer);
   const auto shard = std::make_shared<OwnedShard>(*place.grant, std::move(table), producer_,
-                                                  lease_end_, client_.clock);
+                                                  lease_end_, client_.clock, *waits_, timeout_);
+  pthread_t thread = {};
+  const int error = StartFunctionThread(
+      [self = shared_from_this(), shard, follows] { self->RunFunction(shard, follows); }, &thread);
+  if (error != 0) {
+    LeaveFor(partition, NoThreadError(shard->grant().partition, error));
+    return false;
+  }
   place.running = shard;
+  ++working_;
   if (threads_.empty()) Set(&hangs_, timeout_, [this] { LookForHangs(); });
-  threads_[shard.get()] = std::thread([self = shared_from_this(), shard, partition, follows] {
-    const auto on_demand = [&self, partition] {
-      self->loop().Post([self, partition] { self->tables_->NoteDemand(partition); });
-    };
-    if (follows) shard->Follow(self->options_, on_demand);
-    self->work_(*shard);
-    shard->Shard::AwaitEnd();
-    // The successor does not wait while a large table is freed, and neither does the loop.
-    self->loop().Post([self, partition] { self->OnReturned(partition); });
-    shard->DropTable();
-    self->loop().Post([self, shard] {
-      self->threads_.extract(shard.get()).mapped().join();
-      self->EndIfIdle();
-    });
-  });
+  threads_[shard.get()] = thread;
   if (follows) tables_->Feed(shard, rest);
+  return true;
+}
+
+void MemberCore::RunFunction(const std::shared_ptr<OwnedShard>& shard, bool follows) {
+  const std::shared_ptr<MemberCore> self = shared_from_this();
+  const uint32_t partition = shard->grant().partition.index;
+  const auto on_demand = [&self, partition] {
+    self->loop().Post([self, partition] { self->tables_->NoteDemand(partition); });
+  };
+  if (follows) shard->Follow(options_, on_demand);
+  work_(*shard);
+  loop().Post([self] {
+    if (--self->working_ == 0 && self->leaving_) self->LimitLeave();
+  });
+  shard->Shard::AwaitEnd();
+  // The successor does not wait while a large table is freed, and neither does the loop.
+  loop().Post([self, partition] { self->OnReturned(partition); });
+  shard->DropTable();
+  loop().Post([self, shard] {
+    const int error = pthread_join(self->threads_.extract(shard.get()).mapped(), nullptr);
+    CHECK_EQ(error, 0);
+    self->EndIfIdle();
+  });
 }
 
 void MemberCore::OnReturned(uint32_t partition) {
   PartitionState& place = partitions_[partition];
   if (place.RunsGrant()) Release(partition);
   if (tables_.has_value()) tables_->EndFeed(partition);
+  if (place.running->has_progressed()) place.failed_at = MonoTime::min();
   const std::optional<Error> failure = std::exchange(place.running, nullptr)->failure();
   if (failure.has_value()) OnFailure(partition, *failure);
   Advance(partition);
@@ -364,19 +430,44 @@ void MemberCore::OnReturned(uint32_t partition) {
 }
 
 void MemberCore::OnFailure(uint32_t partition, const Error& error) {
+  if (!options_.restart_on_error) return LeaveFor(partition, error);
   PartitionState& place = partitions_[partition];
   const bool again = loop().Now() < place.failed_at + kFailureMemory;
   place.failed_at = loop().Now();
-  if (!options_.restart_on_error) {
-    place.pause = kTimeMax;
-    if (!error_.has_value()) error_ = error;
-    return Leave();
-  }
   place.pause = again ? std::min(2 * place.pause, kRestartPauseMax) : kRestartPauseMin;
   loop().RunAfter(place.pause, [weak = weak_from_this(), partition] {
     if (const std::shared_ptr<MemberCore> self = weak.lock()) self->Advance(partition);
   });
   if (options_.on_error) options_.on_error(partition, error);
+}
+
+void MemberCore::LeaveFor(uint32_t partition, const Error& error) {
+  PartitionState& place = partitions_[partition];
+  place.failed_at = loop().Now();
+  place.pause = kTimeMax;
+  if (!error_.has_value()) error_ = error;
+  Leave();
+}
+
+void MemberCore::LookForLongWaits() {
+  const Duration period =
+      has_joined() ? std::min<Duration>(kLongWaitsLookMax, timeout_ / 4) : kLongWaitsLookMax;
+  Set(&long_waits_, period, [this] { LookForLongWaits(); });
+  const auto is_owned = [](const auto& entry) { return entry.second.grant.has_value(); };
+  const auto owned = std::count_if(partitions_.begin(), partitions_.end(), is_owned);
+  if (joined_ && !leaving_ && owned < int64_t{partition_count_}) {
+    unowned_.Look();
+  } else {
+    unowned_.Pause();
+  }
+  for (const std::string& wait : waits_->TakeWarnings(loop().Now(), timeout_)) {
+    const std::string warning = absl::StrCat("member ", id_, " of ", topic_, ": ", wait);
+    if (options_.on_warning) {
+      options_.on_warning(warning);
+    } else {
+      LOG(WARNING) << "quorum: " << warning;
+    }
+  }
 }
 
 void MemberCore::LookForHangs() {
@@ -440,6 +531,8 @@ void MemberCore::Stop(std::optional<Error> error) {
   for (const auto& [partition, place] : partitions_) Lose(partition);
   if (tables_.has_value()) tables_->Stop();
   if (flow_ != nullptr) flow_->Stop();
+  unowned_.Pause();
+  waits_->End(MemberWaits::Kind::kJoin, {topic_, 0}, loop().Now());
   // The caller may be a step of a flow, which goes on using this object.
   loop().Post([self = shared_from_this()] { self->EndIfIdle(); });
 }
@@ -447,6 +540,7 @@ void MemberCore::Stop(std::optional<Error> error) {
 void MemberCore::EndIfIdle() {
   if (!stopped_ || !threads_.empty()) return;
   loop().CancelTimer(hangs_);
+  loop().CancelTimer(long_waits_);
   MutexLock lock(&mutex_);
   ended_ = true;
   changed_.NotifyAll();

@@ -13,17 +13,21 @@
 
 #pragma once
 
+#include <pthread.h>
+
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 
 #include "absl/base/thread_annotations.h"
 #include "client/client_core.h"
 #include "client/duplex_flow.h"
+#include "client/internal/member_waits.h"
+#include "client/internal/unowned_watch.h"
 #include "client/lead.h"
 #include "client/owned_shard.h"
 #include "client/shard_tables.h"
@@ -35,8 +39,8 @@ namespace quorum::client {
 class MemberCore : public std::enable_shared_from_this<MemberCore> {
  public:
   // On any thread.
-  MemberCore(ClientCore& client, Producer& producer, std::string topic, LeadOptions options,
-             Member::Work work);
+  MemberCore(ClientCore& client, Producer& producer, std::shared_ptr<MemberWaits> waits,
+             std::string topic, LeadOptions options, Member::Work work);
 
   void Start();
   void Leave();
@@ -68,6 +72,8 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
 
   void OpenFlow();
   void OnFlowEnd(const Error* error);
+  // Starts the timeout for leaving, once.
+  void LimitLeave();
   void SendJoin();
   void SendLeave();
   void SendHeartbeat();
@@ -86,10 +92,17 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
 
   void Advance(uint32_t partition);
   void AdvanceAll();
-  void Run(uint32_t partition);
+  // Returns false if the function has got no thread.
+  bool Run(uint32_t partition);
+  // The body of a function's thread.
+  void RunFunction(const std::shared_ptr<OwnedShard>& shard, bool follows);
   void OnReturned(uint32_t partition);
   // The function or the table of the partition has failed.
   void OnFailure(uint32_t partition, const Error& error);
+  // Gives up the partition, and ends the member with this error after a handover.
+  void LeaveFor(uint32_t partition, const Error& error);
+  // Runs periodically from the start to the end.
+  void LookForLongWaits();
   // Runs periodically while there are functions.
   void LookForHangs();
   // Joins again if the member has left because of functions that have all returned by now.
@@ -105,6 +118,7 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
 
   ClientCore& client_;
   Producer& producer_;
+  const std::shared_ptr<MemberWaits> waits_;
   const std::string topic_;
   const LeadOptions options_;
   const Member::Work work_;
@@ -117,13 +131,17 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   std::optional<ShardTables> tables_;
   // Bounded by the partitions of the topic.
   std::map<uint32_t, PartitionState> partitions_;
-  std::map<const OwnedShard*, std::thread> threads_;
+  std::map<const OwnedShard*, pthread_t> threads_;
+  // The functions that have not returned. The thread of one that has waits for the shard's end.
+  size_t working_ = 0;
+  UnownedWatch unowned_;
   // Not sent yet.
   std::map<uint32_t, v1::Holding> releases_;
   v1::LeadRequest::Ready readies_;
 
   // From the last `joined`.
   std::optional<uint64_t> topic_id_;
+  uint32_t partition_count_ = 0;
   Duration timeout_ = Duration(0);
   Duration heartbeat_interval_ = Duration(0);
   // Unused tables are kept until then, because a new coordinator soon assigns mostly the same
@@ -142,6 +160,7 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   // `joined` was received on the current stream.
   bool joined_ = false;
   bool leaving_ = false;
+  bool is_leave_limited_ = false;
   // The member leaves, or has left, because of a hang.
   bool leaving_for_hang_ = false;
   bool stopped_ = false;
@@ -149,8 +168,8 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   std::optional<Error> error_;
   // Stop cancels all of them. `limit_` is for the first join, and later for leaving.
   EventLoop::TimerId limit_, heartbeat_timer_, lease_, sweep_, flush_;
-  // Goes on after Stop, because a function that hangs then keeps Wait from returning.
-  EventLoop::TimerId hangs_;
+  // These go on after Stop, because a function that hangs then keeps Wait from returning.
+  EventLoop::TimerId hangs_, long_waits_;
 
   Mutex mutex_;
   CondVar changed_;

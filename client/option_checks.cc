@@ -55,6 +55,8 @@ std::optional<Error> CheckOptions(const ConsumeOptions& options) {
           {!std::holds_alternative<Offset>(options.start),
            "start cannot be an offset, because each partition has offsets of its own"},
           {time == nullptr || time->timestamp_ms >= 0, "start lies before 1970"},
+          {options.batch_time_max.value_or(Duration(0)) >= Duration(0),
+           "batch_time_max must not be negative"},
           {IsPositive(options.timeout), "timeout must be positive"},
       });
 }

@@ -58,12 +58,15 @@ Duration AppendTimeOf(const LeadOptions& options) {
 }
 
 OwnedShard::OwnedShard(Grant grant, std::optional<TableState> table, Producer& producer,
-                       const std::atomic<MonoTime>& lease_end, const Clock& clock)
+                       const std::atomic<MonoTime>& lease_end, const Clock& clock,
+                       MemberWaits& waits, Duration group_timeout)
     : grant_(std::move(grant)),
       keeps_rows_(table.has_value()),
       producer_(producer),
       lease_end_(lease_end),
       clock_(clock),
+      waits_(waits),
+      group_timeout_(group_timeout),
       table_(std::move(table).value_or(TableState())) {}
 
 void OwnedShard::Follow(const LeadOptions& options, std::function<void()> on_demand) {
@@ -178,7 +181,10 @@ AppendOutcome OwnedShard::CompareAndSet(std::string key, std::optional<std::stri
 AppendOutcome OwnedShard::Send(AppendSpec spec) {
   if (state() == State::kLost) return LostRefusal(grant_.partition);
   const MonoTime until = DeadlineAfter(clock_.Now(), append_time_);
+  waits_.Note(MemberWaits::Kind::kAppend, grant_.partition, "an append is not committed",
+              clock_.Now());
   AppendOutcome outcome = producer_.AppendAndWait(spec);
+  waits_.End(MemberWaits::Kind::kAppend, grant_.partition, clock_.Now());
   const auto* committed = std::get_if<Committed>(&outcome);
   if (committed != nullptr && fold_.has_value()) {
     const Offset end = committed->base_offset + static_cast<int64_t>(spec.records.size());

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "client/internal/member_waits.h"
 #include "client/lead.h"
 #include "client/producer.h"
 #include "client/table_fold.h"
@@ -34,7 +35,16 @@ class OwnedShard final : public Shard {
   // `producer` already uses the grant's producer id and epoch. Without a table, the shard keeps no
   // rows. The references must be valid while the function runs.
   OwnedShard(Grant grant, std::optional<TableState> table, Producer& producer,
-             const std::atomic<MonoTime>& lease_end, const Clock& clock);
+             const std::atomic<MonoTime>& lease_end, const Clock& clock, MemberWaits& waits,
+             Duration group_timeout);
+
+  MemberWaits& waits() const { return waits_; }
+  const Clock& clock() const { return clock_; }
+  // The group's lead.timeout.ms at the time of the grant.
+  Duration group_timeout() const { return group_timeout_; }
+  // A failure after this call restarts the shard with the shortest pause.
+  void NoteProgress() { has_progressed_ = true; }
+  bool has_progressed() const { return has_progressed_.load(); }
 
   // Makes the table follow the events of Offer. Must run before the function. `on_demand` is called
   // on the function's thread when the event queue has space again, and while an append waits for
@@ -91,6 +101,9 @@ class OwnedShard final : public Shard {
   Producer& producer_;
   const std::atomic<MonoTime>& lease_end_;
   const Clock& clock_;
+  MemberWaits& waits_;
+  const Duration group_timeout_;
+  std::atomic<bool> has_progressed_{false};
   // Follow moves the rows from `table_` to `fold_`, which applies the events.
   TableState table_;
   std::optional<TableFold> fold_;

@@ -20,8 +20,10 @@ bool ConcernsWholeTopic(const Error& error) {
 }  // namespace
 
 ShardTables::ShardTables(ClientCore& core, std::string topic, std::optional<uint64_t> topic_id,
-                         const LeadOptions& options, Steps steps)
-    : topic_(std::move(topic)),
+                         const LeadOptions& options, MemberWaits& waits, Steps steps)
+    : clock_(core.clock),
+      waits_(waits),
+      topic_(std::move(topic)),
       topic_id_(topic_id),
       bytes_max_(options.table_bytes_max),
       steps_(std::move(steps)),
@@ -36,6 +38,7 @@ void ShardTables::Follow(uint32_t partition, Offset min_offset) {
           OnEvent(partition, std::move(event));
           return true;
         });
+    WatchTrouble(partition, tail.get());
     table =
         tables_.emplace(partition, Followed{std::move(fold), std::move(tail), min_offset}).first;
   } else if (std::exchange(table->second.min_offset, min_offset) == min_offset) {
@@ -75,8 +78,15 @@ void ShardTables::Feed(const std::shared_ptr<OwnedShard>& shard, const TailSpec&
         OnFedEvent(*shard, std::move(event), bytes);
         return true;
       });
+  WatchTrouble(rest.partition.index, tail.get());
   feeds_[rest.partition.index] = {tail};
   mux_->Add(tail);
+}
+
+void ShardTables::WatchTrouble(uint32_t partition, MuxedTail* tail) {
+  tail->on_trouble = [this, partition](const std::string& cause) {
+    waits_.Update(MemberWaits::Kind::kTable, {topic_, partition}, cause, clock_.Now());
+  };
 }
 
 void ShardTables::OnFedEvent(OwnedShard& shard, TailEvent event, size_t bytes) {

@@ -17,6 +17,7 @@
 #include <string>
 
 #include "client/client_core.h"
+#include "client/internal/member_waits.h"
 #include "client/lead.h"
 #include "client/owned_shard.h"
 #include "client/table_fold.h"
@@ -37,7 +38,7 @@ class ShardTables {
   };
 
   ShardTables(ClientCore& core, std::string topic, std::optional<uint64_t> topic_id,
-              const LeadOptions& options, Steps steps);
+              const LeadOptions& options, MemberWaits& waits, Steps steps);
 
   // Starts loading the table, unless it exists. `on_progress` runs when it reaches `min_offset`.
   void Follow(uint32_t partition, Offset min_offset);
@@ -71,9 +72,13 @@ class ShardTables {
     bool suspended = false;
   };
 
+  // Makes a tail that no node serves count as a wait of the member.
+  void WatchTrouble(uint32_t partition, MuxedTail* tail);
   void OnEvent(uint32_t partition, TailEvent event);
   void OnFedEvent(OwnedShard& shard, TailEvent event, size_t bytes);
 
+  const Clock& clock_;
+  MemberWaits& waits_;
   const std::string topic_;
   const std::optional<uint64_t> topic_id_;
   const size_t bytes_max_;

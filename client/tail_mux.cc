@@ -2,6 +2,8 @@
 
 #include <chrono>
 
+#include "absl/strings/str_cat.h"
+
 namespace quorum::client {
 namespace {
 
@@ -14,6 +16,21 @@ constexpr RetrySettings kMuxRetry{std::chrono::milliseconds(200), std::chrono::s
 constexpr Duration kStayMin = std::chrono::seconds(2);
 // A node refuses a request with more than 20,000 entries.
 constexpr int kMuxRequestEntriesMax = 1000;
+
+void TellTailTrouble(MuxedTail& tail, const std::string& cause) {
+  const bool had_trouble = std::exchange(tail.has_trouble, !cause.empty());
+  if (tail.on_trouble && (had_trouble || tail.has_trouble)) tail.on_trouble(cause);
+}
+
+// Empty unless the message says that its node is stalled.
+std::string StallCauseIn(const v1::TailResponse& response) {
+  if (!response.progress().has_stalled()) return "";
+  const auto& stalled = response.progress().stalled();
+  const auto detail = stalled.metadata().find("stalled");
+  std::string cause = absl::StrCat("the node is stalled: ", stalled.reason());
+  if (detail != stalled.metadata().end()) absl::StrAppend(&cause, " (", detail->second, ")");
+  return cause;
+}
 
 }  // namespace
 
@@ -32,6 +49,7 @@ void TailMux::Remove(const TailPointer& tail) {
 }
 
 void TailMux::Suspend(const TailPointer& tail) {
+  TellTailTrouble(*tail, "");
   TakeOffStream(tail.get());
   NoteRoom(tail);
   due_.erase(tail);
@@ -108,7 +126,13 @@ void TailMux::OpenStream() {
     flow_.reset();
     for (const TailPointer& tail : std::set<TailPointer>(tails_)) Conclude(tail, error);
   };
-  const auto flow = std::make_shared<Flow>(core_, std::nullopt, options_, std::move(steps));
+  const auto on_retry = [this](const RetryNotice& notice) {
+    const std::string cause = notice.error.ToString();
+    for (const TailPointer& tail : tails_) TellTailTrouble(*tail, cause);
+    if (options_.on_retry) options_.on_retry(notice);
+  };
+  const auto flow = std::make_shared<Flow>(
+      core_, std::nullopt, CallOptions{options_.timeout, on_retry}, std::move(steps));
   flow_ = flow;
   flow->Start();
 }
@@ -152,6 +176,7 @@ void TailMux::WatchSilence() {
 }
 
 void TailMux::OnResponse(const TailPointer& tail, v1::TailResponse response) {
+  TellTailTrouble(*tail, StallCauseIn(response));
   if (tail->cursor.IsServedBy(response)) {
     tail->failing_since.reset();
     tail->retry.reset();
@@ -185,6 +210,7 @@ void TailMux::OnTailEnd(const TailPointer& tail, const google::rpc::Status& stat
   const std::optional<Duration> delay =
       tail->retry->AfterFailure(error, options_.timeout - (now - *tail->failing_since));
   if (!delay.has_value()) return Conclude(tail, &error);
+  TellTailTrouble(*tail, error.ToString());
   core_.loop.RunAfter(*delay, [self = shared_from_this(), tail] {
     if (!tail->ended && tail->id == 0) self->Add(tail);
   });

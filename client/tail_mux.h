@@ -17,6 +17,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <string>
 #include <utility>
 
 #include "client/client_core.h"
@@ -33,12 +34,16 @@ class MuxedTail : public TailDelivery {
  public:
   using TailDelivery::TailDelivery;
 
+  // Gets the cause while no node serves the tail, and then once an empty text. May be empty.
+  std::function<void(const std::string& cause)> on_trouble;
+
   // Only the TailMux uses these members. The tail's id on the current stream; 0 if it is not on it.
   uint64_t id = 0;
   std::optional<Offset> min_offset;
   // Both are empty while a node serves it.
   std::optional<MonoTime> failing_since;
   std::optional<RetryPolicy> retry;
+  bool has_trouble = false;
 };
 
 class TailMux : public std::enable_shared_from_this<TailMux> {

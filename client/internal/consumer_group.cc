@@ -4,6 +4,7 @@
 #include <google/protobuf/util/json_util.h>
 
 #include <cmath>
+#include <cstddef>
 #include <limits>
 
 #include "absl/strings/numbers.h"
@@ -18,6 +19,7 @@ using OptionalNumber = std::optional<uint64_t>;
 
 // From here on, a JSON number may have been rounded.
 constexpr double kExactNumberLimit = static_cast<double>(uint64_t{1} << 53);
+constexpr size_t kQuotedPositionBytesMax = 1024;
 
 // Protobuf's JSON has two names for a field, and takes an integer as a string or as a number.
 Result<OptionalNumber> PositionField(const google::protobuf::Struct& object,
@@ -39,6 +41,16 @@ Result<OptionalNumber> PositionField(const google::protobuf::Struct& object,
   }
   return ClientError(google::rpc::FAILED_PRECONDITION,
                      absl::StrCat(name, " is not a string with a whole number in [0, ", max, "]"));
+}
+
+Error PositionReplacedError(uint64_t topic_id) {
+  Error error = ClientError(
+      google::rpc::FAILED_PRECONDITION,
+      absl::StrCat("the topic was restored or created again, and now has the id ", topic_id));
+  error.origin = Error::Origin::kServer;
+  error.reason = v1::ERROR_REASON_TOPIC_REPLACED;
+  error.reason_name = "TOPIC_REPLACED";
+  return error;
 }
 
 }  // namespace
@@ -123,8 +135,9 @@ std::optional<GroupFault> FindCoverageFault(const Topic& input, const Topic& gro
   return GroupFault{
       absl::StrCat(input.name(), " has ", input.partition_count(), " partitions, but the group ",
                    group.name(), " has only ", group.partition_count()),
-      absl::StrCat("grow the group: quorumctl topic alter ", group.name(),
-                   " --partitions=", input.partition_count(), " --force")};
+      "grow the group: " +
+          QuorumctlCommand("topic alter", {group.name()},
+                           absl::StrCat("--partitions=", input.partition_count(), " --force"))};
 }
 
 std::optional<std::string> WhyGone(const Error& error) {
@@ -145,24 +158,35 @@ Error PositionRemovedError(Offset log_start, v1::SnapshotKind kind) {
           : absl::StrCat("the records below offset ", log_start.value(), " were removed"));
 }
 
-Error PositionReplacedError(uint64_t topic_id) {
-  Error error = ClientError(
-      google::rpc::FAILED_PRECONDITION,
-      absl::StrCat("the topic was restored or created again, and now has the id ", topic_id));
-  error.origin = Error::Origin::kServer;
-  error.reason = v1::ERROR_REASON_TOPIC_REPLACED;
-  error.reason_name = "TOPIC_REPLACED";
-  return error;
-}
-
 Error PositionAheadError(Offset high_watermark) {
   return ClientError(google::rpc::OUT_OF_RANGE,
                      absl::StrCat("the log ends at offset ", high_watermark.value()));
 }
 
-Error PositionOfLaterEpochError(Epoch reached) {
-  return ClientError(google::rpc::OUT_OF_RANGE,
-                     absl::StrCat("the log has only reached epoch ", reached.value()));
+std::optional<Error> JudgePosition(const GroupPosition& position, uint64_t topic_id,
+                                   const PartitionOffsets& offsets) {
+  if (position.topic_id.value_or(topic_id) != topic_id) return PositionReplacedError(topic_id);
+  const Offset end(offsets.latest_offset());
+  if (position.offset > end) return PositionAheadError(end);
+  // A follower would wait for a later epoch permanently.
+  const Epoch epoch(offsets.leader_epoch());
+  if (epoch > Epoch(0) && position.last_epoch > epoch) {
+    return ClientError(google::rpc::OUT_OF_RANGE,
+                       absl::StrCat("the log has only reached epoch ", epoch.value()));
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> PutPositionCommand(const PartitionName& place, const std::string& input,
+                                              const GroupPosition& position,
+                                              const std::optional<std::string>& stored) {
+  std::string condition = "--if-absent";
+  if (stored.has_value()) {
+    const bool has_nul = stored->find('\0') != std::string::npos;
+    if (stored->empty() || has_nul || stored->size() > kQuotedPositionBytesMax) return std::nullopt;
+    condition = "--if-value=" + ShellQuoted(*stored);
+  }
+  return QuorumctlCommand("put", {place.ToString(), input, position.ToJson()}, condition);
 }
 
 }  // namespace quorum::client

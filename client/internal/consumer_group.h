@@ -11,6 +11,7 @@
 
 #include "client/admin.h"
 #include "client/error.h"
+#include "client/partition_name.h"
 #include "service/base/ids.h"
 
 namespace quorum::client {
@@ -48,11 +49,20 @@ std::string SettingOf(const Topic& topic, const std::string& name);
 
 // Why a position is gone if a read from it fails with this error. Empty for other errors.
 std::optional<std::string> WhyGone(const Error& error);
-// The errors for a position that gets a reset, is of another topic, or is above the high watermark.
+// The error for a position that gets a reset.
 Error PositionRemovedError(Offset log_start, v1::SnapshotKind kind);
-Error PositionReplacedError(uint64_t topic_id);
+// The error for a position above the high watermark.
 Error PositionAheadError(Offset high_watermark);
-// The error for a position whose epoch is above `reached`, so that it is from another history.
-Error PositionOfLaterEpochError(Epoch reached);
+// The error for a position that is of another topic, above the high watermark or of a later epoch.
+// `offsets` must have been listed after the position was read. Only a read finds removed records.
+std::optional<Error> JudgePosition(const GroupPosition& position, uint64_t topic_id,
+                                   const PartitionOffsets& offsets);
+
+// The command that writes `position` into the group's partition `place`, unless the value there is
+// no longer `stored`. So it is safe to run late or twice. Empty if no command line can hold
+// `stored`.
+std::optional<std::string> PutPositionCommand(const PartitionName& place, const std::string& input,
+                                              const GroupPosition& position,
+                                              const std::optional<std::string>& stored);
 
 }  // namespace quorum::client

@@ -9,11 +9,13 @@
 #include <variant>
 #include <vector>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
+#include "client/internal/batch_limit.h"
 #include "client/internal/batch_queue.h"
 #include "client/internal/consumer_group.h"
+#include "client/internal/member_waits.h"
+#include "client/internal/position_advice.h"
 #include "client/internal/shard_feed.h"
 #include "client/read.h"
 #include "client/retry_policy.h"
@@ -29,11 +31,21 @@ constexpr Duration kEndLookupMax = std::chrono::seconds(16);
 constexpr Duration kEndLookupPause = std::chrono::milliseconds(100);
 constexpr size_t kShownPositionBytes = 100;
 
+// A stop waits for a batch as long as the smaller limit. The next batch may take twice the target.
+Duration BatchTargetOf(const ConsumeOptions& options, Duration group_timeout) {
+  return std::min(group_timeout, options.batch_time_max.value_or(group_timeout)) / 3;
+}
+
 // A step that returns an outcome ends the run.
 class PartitionConsumer {
  public:
   PartitionConsumer(const ConsumeCall& call, const ConsumePlan& plan, OwnedShard& shard)
-      : call_(call), plan_(plan), shard_(shard), index_(shard.grant().partition.index) {}
+      : call_(call),
+        plan_(plan),
+        shard_(shard),
+        input_{call.topic, shard.grant().partition.index},
+        limit_(call.options.batch_records_max, BatchTargetOf(call.options, shard.group_timeout())) {
+  }
 
   PartitionOutcome Run();
 
@@ -42,7 +54,10 @@ class PartitionConsumer {
   using Step = std::optional<PartitionOutcome>;
 
   bool IsActive() const { return !call_.stopping && shard_.state() == Shard::State::kOwned; }
+  MonoTime Now() const { return shard_.clock().Now(); }
 
+  // Sets `offsets_`, unless the partition does not answer before the deadline.
+  Step AwaitOffsets(MonoTime deadline);
   // Sets `position_`, and the start of the tail.
   Step Load(TailSpec* spec);
   // A tail from beyond the end would wait, and then skip the records up to its offset.
@@ -55,33 +70,35 @@ class PartitionConsumer {
   PartitionOutcome FailPosition(const Error& error, const std::string& text) const;
   PartitionOutcome Fail(Kind kind, Error error, const std::string& text) const;
   std::string Prefixed(const std::string& text) const {
-    return absl::StrCat("consume ", call_.topic, ":", index_, " in group ", call_.group, ": ",
-                        text);
+    return absl::StrCat("consume ", input_.ToString(), " in group ", call_.group, ": ", text);
   }
-  // The arguments of quorumctl's put and delete for this partition's position.
-  std::string KeyArguments() const {
-    return absl::StrCat(call_.group, ":", index_, " ", call_.topic);
-  }
+  PositionAdvice Advice() const;
 
   const ConsumeCall& call_;
   const ConsumePlan& plan_;
   OwnedShard& shard_;
-  const uint32_t index_;
+  const PartitionName input_;
+  BatchLimit limit_;
+  TopicOffsets offsets_;
   // The stored one.
   std::optional<GroupPosition> position_;
   // The id of the topic that the tail reads.
   std::optional<uint64_t> topic_id_;
-  size_t records_max_ = 1;
 };
 
 PartitionOutcome PartitionConsumer::Run() {
-  TailSpec spec{{call_.topic, index_}, plan_.start};
+  TailSpec spec{input_, plan_.start};
   spec.topic_id = plan_.topic_id;
+  std::optional<Offset> end = plan_.end;
+  if (plan_.end_deadline.has_value()) {
+    if (Step ended = AwaitOffsets(*plan_.end_deadline)) return *ended;
+    end = Offset(offsets_.partitions(0).latest_offset());
+  }
   // Only a node that has all records below the end reports that the tail has reached it.
-  spec.min_offset = plan_.end;
+  spec.min_offset = end;
   if (Step ended = Load(&spec)) return *ended;
   ShardFeed feed(call_.client.core()->loop, call_.mux, shard_, spec);
-  BatchQueue queue(position_, plan_.end, call_.is_compacted.load());
+  BatchQueue queue(position_, end, call_.is_compacted.load());
   while (IsActive()) {
     Step ended;
     if (const std::optional<GroupPosition> behind = queue.TakeSnapshotEnd()) {
@@ -96,10 +113,10 @@ PartitionOutcome PartitionConsumer::Run() {
       topic_id_ = queue.start()->topic_id;
       ended = Store(*queue.start());
     } else if (!queue.empty()) {
-      if (!queue.HasFullBatch(records_max_)) {
+      if (!queue.HasFullBatch(limit_.records())) {
         for (TailEvent& event : feed.Take(/*waits=*/false)) queue.Accept(std::move(event));
       }
-      ended = Handle(queue.Take(records_max_));
+      ended = Handle(queue.Take(limit_.records()));
     } else if (queue.has_reached_end()) {
       ended = PartitionOutcome{Kind::kFinished};
     } else if (queue.failure().has_value()) {
@@ -120,10 +137,10 @@ PartitionConsumer::Step PartitionConsumer::Load(TailSpec* spec) {
   }
   const Result<GroupPosition> parsed = GroupPosition::Parse(row->value);
   if (!parsed.ok()) {
-    return FailPosition(
-        parsed.error(),
-        absl::StrCat("the stored value \"", text::Shown(row->value.substr(0, kShownPositionBytes)),
-                     "\" is no position: ", parsed.error().message));
+    return FailPosition(parsed.error(),
+                        absl::StrCat("the position is gone: the stored value \"",
+                                     text::Shown(row->value.substr(0, kShownPositionBytes)),
+                                     "\" is no position: ", parsed.error().message));
   }
   position_ = parsed.value();
   spec->start = position_->offset;
@@ -133,39 +150,45 @@ PartitionConsumer::Step PartitionConsumer::Load(TailSpec* spec) {
   return CheckAgainstEnd(spec);
 }
 
-PartitionConsumer::Step PartitionConsumer::CheckAgainstEnd(TailSpec* spec) {
+PartitionConsumer::Step PartitionConsumer::AwaitOffsets(MonoTime deadline) {
   const Admin admin(call_.client);
+  Step ended = PartitionOutcome();
   for (Duration time = kEndLookupMin; IsActive(); time = std::min(2 * time, kEndLookupMax)) {
-    const Result<TopicOffsets> listed =
-        admin.ListOffsets(call_.topic, {index_}, {time, call_.options.on_retry});
+    const Duration attempt = std::clamp<Duration>(deadline - Now(), kEndLookupMin, time);
+    Result<TopicOffsets> listed =
+        admin.ListOffsets(call_.topic, {input_.index}, {attempt, call_.options.on_retry});
     const std::optional<Error> error =
         listed.ok() ? EntryErrorOf(listed.value().partitions(0)) : listed.error();
-    if (error.has_value()) {
-      const bool passes = RetryPolicy::MayRepeat(CallKind::kRead, *error) ||
-                          error->code == google::rpc::DEADLINE_EXCEEDED;
-      if (!passes) return FailRead(*error);
-      shard_.AwaitEnd(kEndLookupPause);
-      continue;
+    if (!error.has_value()) {
+      offsets_ = std::move(listed.value());
+      ended.reset();
+      break;
     }
-    const uint64_t id = listed.value().topic_id();
-    const Offset end(listed.value().partitions(0).latest_offset());
-    if (position_->topic_id.value_or(id) != id) return FailRead(PositionReplacedError(id));
-    topic_id_ = spec->topic_id = id;
-    if (position_->offset > end) return FailRead(LossOr(PositionAheadError(end)));
-    // A follower would wait for a later epoch permanently.
-    const Epoch epoch(listed.value().partitions(0).leader_epoch());
-    if (epoch > Epoch(0) && position_->last_epoch > epoch) {
-      return FailRead(LossOr(PositionOfLaterEpochError(epoch)));
+    const bool passes = RetryPolicy::MayRepeat(CallKind::kRead, *error) ||
+                        error->code == google::rpc::DEADLINE_EXCEEDED;
+    if (!passes || Now() >= deadline) {
+      ended = FailRead(*error);
+      break;
     }
-    return std::nullopt;
+    shard_.waits().Note(MemberWaits::Kind::kInput, input_, error->ToString(), Now());
+    shard_.AwaitEnd(kEndLookupPause);
   }
-  return PartitionOutcome();
+  shard_.waits().End(MemberWaits::Kind::kInput, input_, Now());
+  return ended;
+}
+
+PartitionConsumer::Step PartitionConsumer::CheckAgainstEnd(TailSpec* spec) {
+  if (Step ended = AwaitOffsets(kNever)) return ended;
+  topic_id_ = spec->topic_id = offsets_.topic_id();
+  const std::optional<Error> error = JudgePosition(*position_, *topic_id_, offsets_.partitions(0));
+  if (!error.has_value()) return std::nullopt;
+  return FailRead(error->reason == v1::ERROR_REASON_TOPIC_REPLACED ? *error : LossOr(*error));
 }
 
 // Only a node can tell whether a restore has lost the records below the position.
 Error PartitionConsumer::LossOr(const Error& ahead) const {
   if (!position_->topic_id.has_value() || !position_->last_epoch.has_value()) return ahead;
-  ReadSpec spec{{call_.topic, index_}, position_->offset};
+  ReadSpec spec{input_, position_->offset};
   spec.max_records = 1;
   spec.topic_id = position_->topic_id;
   spec.last_epoch = position_->last_epoch;
@@ -176,24 +199,30 @@ Error PartitionConsumer::LossOr(const Error& ahead) const {
 }
 
 PartitionConsumer::Step PartitionConsumer::Handle(std::vector<TailRecord> records) {
-  const Batch batch(shard_, std::move(records));
+  const Batch batch(shard_, input_, std::move(records));
   const TailRecord& last = batch.records().back();
   const GroupPosition behind{topic_id_, last.offset + 1, last.leader_epoch};
+  batch.RestartClock();
   const std::optional<Error> error = call_.handler(batch);
+  const Duration time = shard_.waits().End(MemberWaits::Kind::kBatch, input_, Now());
   if (!error.has_value()) {
-    const size_t most = call_.options.batch_records_max;
-    records_max_ = records_max_ > most / 2 ? most : 2 * records_max_;
-    return Store(behind);
+    limit_.NoteSuccess(batch.records().size(), time);
+    Step failed = Store(behind);
+    if (!failed.has_value()) shard_.NoteProgress();
+    return failed;
   }
   if (batch.records().size() > 1) {
     return Fail(Kind::kPartitionFailed, *error,
                 absl::StrCat("the handler failed on offsets ", batch.records()[0].offset.value(),
                              " to ", last.offset.value(), ": ", error->message));
   }
-  return Fail(Kind::kPartitionFailed, *error,
-              absl::StrCat("the handler failed on offset ", last.offset.value(), ": ",
-                           error->message, "; to skip the record, run: quorumctl put ",
-                           KeyArguments(), " '", behind.ToJson(), "'"));
+  std::string message =
+      absl::StrCat("the handler failed on offset ", last.offset.value(), ": ", error->message);
+  // A stop or a loss may have caused the failure, and the record would then be sound.
+  const bool blames_record = error->metadata.count(kNoSkipAdviceDetail) == 0 && !call_.stopping &&
+                             shard_.state() != Shard::State::kLost;
+  if (blames_record) absl::StrAppend(&message, "; ", Advice().ToSkip(behind));
+  return Fail(Kind::kPartitionFailed, *error, message);
 }
 
 PartitionConsumer::Step PartitionConsumer::Store(const GroupPosition& position) {
@@ -225,16 +254,16 @@ PartitionOutcome PartitionConsumer::FailRead(const Error& error) const {
 
 PartitionOutcome PartitionConsumer::FailPosition(const Error& error,
                                                  const std::string& text) const {
-  const auto found = error.metadata.find("restored_end");
-  if (int64_t end = 0; found != error.metadata.end() && absl::SimpleAtoi(found->second, &end)) {
-    const GroupPosition restored{topic_id_, Offset(end), std::nullopt};
-    return Fail(Kind::kPartitionFailed, error,
-                absl::StrCat(text, "; to continue at the restored end, run: quorumctl put ",
-                             KeyArguments(), " '", restored.ToJson(), "'"));
-  }
+  const std::optional<GroupPosition> first =
+      FindFirstRetained(call_.client, input_, call_.is_compacted.load(), {kEndLookupMin, nullptr});
   return Fail(Kind::kPartitionFailed, error,
-              absl::StrCat(text, "; to start again as a new group would, run: quorumctl delete ",
-                           KeyArguments()));
+              absl::StrCat(text, "; ", Advice().ToGoOn(error, first)));
+}
+
+PositionAdvice PartitionConsumer::Advice() const {
+  PositionAdvice advice{shard_.grant().partition, call_.topic, std::nullopt};
+  if (const TableRow* row = shard_.Find(call_.topic)) advice.stored = row->value;
+  return advice;
 }
 
 PartitionOutcome PartitionConsumer::Fail(Kind kind, Error error, const std::string& text) const {

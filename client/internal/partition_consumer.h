@@ -22,8 +22,12 @@
 #include "client/tail_mux.h"
 #include "client/tail_spec.h"
 #include "service/base/ids.h"
+#include "service/base/time.h"
 
 namespace quorum::client {
+
+// The key of Error::metadata that WithoutSkipAdvice sets.
+inline constexpr char kNoSkipAdviceDetail[] = "no_skip_advice";
 
 // The parts of one Consume call that all its partitions share.
 struct ConsumeCall {
@@ -48,6 +52,8 @@ struct ConsumePlan {
   // With ConsumeOptions::until_end: the end, and the id of the topic that it belongs to.
   std::optional<Offset> end = {};
   std::optional<uint64_t> topic_id = {};
+  // Set instead of `end` if the partition has not told its end yet: the deadline for that.
+  std::optional<MonoTime> end_deadline = {};
 };
 
 struct PartitionOutcome {

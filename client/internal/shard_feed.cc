@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <functional>
+#include <string>
 #include <utility>
 
 #include "client/waiter.h"
@@ -29,6 +30,10 @@ void ShardFeed::Open(const std::shared_ptr<TailMux>& mux, const TailSpec& spec) 
   };
   subscription_->mux = mux;
   subscription_->tail = std::make_shared<MuxedTail>(spec, deliver);
+  subscription_->tail->on_trouble = [&shard = shard_,
+                                     input = spec.partition](const std::string& cause) {
+    shard.waits().Update(MemberWaits::Kind::kInput, input, cause, shard.clock().Now());
+  };
   loop_.Post([state = subscription_] { state->mux->Add(state->tail); });
 }
 

@@ -5,11 +5,14 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "client/internal/batch_limit.h"
 #include "client/internal/batch_queue.h"
 #include "client/internal/consumer_group.h"
 #include "client/quorum_client.h"
@@ -180,6 +183,45 @@ TEST(ConsumerGroupTest, GroupWithAnyPartitioner_IsRefused) {
     (*group.mutable_config())["key.partitioner"] = setting;
     EXPECT_EQ(FindGroupFault(group).has_value(), setting != "none") << setting;
   }
+}
+
+TEST(ConsumerGroupTest, Position_IsJudgedByTheLeadersIdEndAndEpoch) {
+  PartitionOffsets offsets;
+  offsets.set_latest_offset(50);
+  offsets.set_leader_epoch(4);
+  const auto is_gone = [&offsets](const GroupPosition& position) {
+    return WhyGone(JudgePosition(position, 7, offsets).value_or(Error())).has_value();
+  };
+  EXPECT_FALSE(is_gone({7, Offset(50), Epoch(4)}));
+  EXPECT_FALSE(is_gone({std::nullopt, Offset(1), Epoch(4)})) << "a rewind may keep its epoch";
+  EXPECT_TRUE(is_gone({6, Offset(1), Epoch(1)}));
+  EXPECT_TRUE(is_gone({7, Offset(51), Epoch(4)}));
+  EXPECT_TRUE(is_gone({7, Offset(1), Epoch(5)}));
+}
+
+// The sizes of twelve batches behind a backlog, with a target of 1 s.
+std::vector<size_t> BatchSizesAt(int64_t fixed_ms, int64_t record_ms) {
+  BatchLimit limit(1000, std::chrono::seconds(1));
+  std::vector<size_t> sizes;
+  while (sizes.size() < 12) {
+    sizes.push_back(limit.records());
+    const int64_t time_ms = fixed_ms + record_ms * static_cast<int64_t>(sizes.back());
+    limit.NoteSuccess(sizes.back(), std::chrono::milliseconds(time_ms));
+  }
+  return sizes;
+}
+
+TEST(BatchLimitTest, Batches_GrowOnlyWithinTheTarget) {
+  EXPECT_EQ(BatchSizesAt(0, 0).back(), 1000u);
+  const std::vector<size_t> slow = {1, 2, 4, 8, 16, 32, 64, 128, 64, 128, 64, 128};
+  EXPECT_EQ(BatchSizesAt(0, 10), slow);
+  EXPECT_EQ(BatchSizesAt(5000, 0).back(), 1000u) << "a fixed cost needs large batches";
+}
+
+TEST(BatchLimitTest, SmallBatchesOfAQuietInput_NeitherRaiseNorLowerTheLimit) {
+  BatchLimit limit(1000, std::chrono::seconds(1));
+  for (const size_t count : {1u, 2u, 4u, 1u, 3u, 1u}) limit.NoteSuccess(count, Duration(1));
+  EXPECT_EQ(limit.records(), 8u);
 }
 
 }  // namespace

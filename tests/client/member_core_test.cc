@@ -257,5 +257,33 @@ TEST_F(MemberCoreTest, LeaveIsRepeatedOnANewStream) {
   EXPECT_FALSE(member_->Wait().has_value());
 }
 
+TEST_F(MemberCoreTest, TheTimeoutForLeavingBeginsWhenTheFunctionsHaveReturned) {
+  // It also limits the first join, so it cannot be much shorter.
+  options_.timeout = std::chrono::seconds(3);
+  Start();
+  Send(Greet());
+  Own(0, 5);
+  member_->Leave();
+  EXPECT_EQ(Next(), "leave { }");
+  Send("revoke { partitions " + Held(0, 5) + " }");
+  EXPECT_EQ(events_.Take(), "revoked 5");
+  EXPECT_FALSE(member_->AwaitEnd(std::chrono::milliseconds(3200)));
+  EXPECT_EQ(running_->state(), Shard::State::kRevoked);
+  returns_.Put(true);
+  EXPECT_EQ(Next(), "release { partitions " + Held(0, 5) + " }");
+  EXPECT_FALSE(member_->Wait().has_value());
+}
+
+TEST_F(MemberCoreTest, AMemberWithoutACoordinatorWarnsWithTheCause) {
+  options_.on_warning = [this](const std::string& warning) { events_.Put(warning); };
+  Start();
+  Send(Greet());
+  ExpectSilence();
+  End(ToStatus({google::rpc::UNAVAILABLE, "LEADER_NOT_AVAILABLE"}));
+  Accept();
+  EXPECT_THAT(events_.Take(), testing::AllOf(testing::HasSubstr("blocked on orders:0"),
+                                             testing::HasSubstr("LEADER_NOT_AVAILABLE")));
+}
+
 }  // namespace
 }  // namespace quorum::client

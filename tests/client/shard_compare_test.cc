@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "client/get.h"
+#include "client/internal/member_waits.h"
 #include "client/owned_shard.h"
 #include "service/base/system_clock.h"
 #include "tests/client/fake_node.h"
@@ -30,7 +31,7 @@ class ShardCompareTest : public ProducerTest {
     table.next_offset = Offset(10);
     table.last_epoch = Epoch(3);
     table.rows["k"] = TableRow{"old", Offset(4)};
-    shard_.emplace(grant, table, writer_, lease_end_, clock_);
+    shard_.emplace(grant, table, writer_, lease_end_, clock_, waits_, Duration(1));
   }
 
   void Follow() {
@@ -68,6 +69,7 @@ class ShardCompareTest : public ProducerTest {
 
   const SystemClock clock_{};
   const std::atomic<MonoTime> lease_end_{kNever};
+  MemberWaits waits_;
   Producer writer_{*client_, ProducerOptions{"lead"}};
   std::optional<OwnedShard> shard_;
 };

@@ -1,0 +1,115 @@
+// The C++ library's Consume on one real node: what a failure stores, suggests and leaves running.
+
+#include "client/consume.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "client/admin.h"
+#include "client/get.h"
+#include "client/internal/consumer_group.h"
+#include "client/producer.h"
+#include "client/quorum_client.h"
+#include "service/base/system_clock.h"
+#include "tests/integration/harness/cluster.h"
+
+namespace quorum::integration {
+namespace {
+
+class ConsumeCallTest : public testing::Test {
+ protected:
+  using Failure = std::optional<client::Error>;
+
+  static ClusterOptions OneNode() {
+    ClusterOptions options;
+    options.founders = 1;
+    return options;
+  }
+
+  void SetUp() override {
+    ASSERT_TRUE(cluster_.Start());
+    ASSERT_TRUE(cluster_.CreateTopic("orders", /*partitions=*/2, /*replicas=*/1));
+    client::ClientOptions options;
+    options.bootstrap = {cluster_.node(1).address()};
+    client_.emplace(options);
+    ASSERT_TRUE(client::Admin(*client_).CreateTopic({"billing", 2, 1, client::GroupConfig()}).ok());
+    ASSERT_TRUE(cluster_.AwaitAllLed("billing"));
+    options_.until_end = true;
+    options_.batch_records_max = 1;
+  }
+
+  // Returns the offset of the first value.
+  int64_t Append(uint32_t partition, const std::vector<std::string>& values) {
+    client::AppendSpec spec{{"orders", partition}, {}};
+    for (const std::string& value : values) spec.records.push_back(client::RecordOf(value));
+    const client::AppendOutcome outcome = client::Producer(*client_).AppendAndWait(spec);
+    return std::get<client::Committed>(outcome).base_offset.value();
+  }
+
+  std::string Stored(uint32_t partition) {
+    return client::GetKey(*client_, {"billing", "orders", partition}).value().value.value_or("");
+  }
+
+  // The handler fails on the values "bad" and "interrupted".
+  Failure ConsumeOrders() {
+    const auto handle = [this](const client::Batch& batch) -> Failure {
+      const std::string& value = batch.records().front().record.value();
+      const client::Error error = client::ClientError(google::rpc::ABORTED, "declined");
+      if (value == "bad") return error;
+      if (value == "interrupted") return client::WithoutSkipAdvice(error);
+      ++handled_;
+      return std::nullopt;
+    };
+    return client::Consume(*client_, "orders", "billing", options_, handle);
+  }
+
+  Cluster cluster_{OneNode()};
+  std::optional<client::QuorumClient> client_;
+  client::ConsumeOptions options_;
+  std::atomic<int> handled_{0};
+};
+
+TEST_F(ConsumeCallTest, UntilEnd_FinishesTheOtherPartitionsBesideABadRecord) {
+  Append(0, {"bad", "unread"});
+  Append(1, std::vector<std::string>(30, "good"));
+  const Failure failure = ConsumeOrders();
+  ASSERT_TRUE(failure.has_value());
+  EXPECT_EQ(handled_.load(), 30);
+  EXPECT_THAT(failure->message,
+              testing::HasSubstr("to skip the record, run: quorumctl put billing:0 orders '"));
+  EXPECT_THAT(failure->message, testing::EndsWith(" --if-value='" + Stored(0) + "'"));
+}
+
+TEST_F(ConsumeCallTest, FailureThatIsNotTheRecords_SuggestsNoSkip) {
+  Append(0, {"interrupted"});
+  EXPECT_THAT(ConsumeOrders().value().message, testing::EndsWith(": declined"));
+}
+
+TEST_F(ConsumeCallTest, StoredBatch_ResetsTheBackoff) {
+  // Each record fails once. Without the reset, the pauses would add up to more than three minutes.
+  constexpr int kRecords = 30;
+  Append(0, std::vector<std::string>(kRecords, "flaky"));
+  std::atomic<int> calls{0};
+  const MonoTime deadline = SystemClock().Now() + std::chrono::minutes(3);
+  options_.until_end = false;
+  options_.on_error = [](uint32_t, const client::Error&) {};
+  options_.cancelled = [&] { return calls >= 2 * kRecords || SystemClock().Now() > deadline; };
+  const auto handle = [&calls](const client::Batch&) -> Failure {
+    if (++calls % 2 == 0) return std::nullopt;
+    return client::ClientError(google::rpc::ABORTED, "declined");
+  };
+  EXPECT_FALSE(client::Consume(*client_, "orders", "billing", options_, handle).has_value());
+  EXPECT_EQ(calls.load(), 2 * kRecords);
+}
+
+}  // namespace
+}  // namespace quorum::integration
