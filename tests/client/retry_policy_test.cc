@@ -4,6 +4,10 @@
 
 #include <set>
 #include <string>
+#include <vector>
+
+#include "tests/client/fake_node.h"
+#include "tests/client/vectors.h"
 
 namespace quorum::client {
 namespace {
@@ -27,34 +31,41 @@ Error TransportError(google::rpc::Code code) {
 
 RetryPolicy PolicyOf(CallKind kind) { return RetryPolicy(kind, RetrySettings(), Prng(7)); }
 
-std::set<v1::ErrorReason> RepeatedReasons(CallKind kind) {
-  std::set<v1::ErrorReason> repeated;
-  for (int value = v1::ErrorReason_MIN; value <= v1::ErrorReason_MAX; ++value) {
-    const auto reason = static_cast<v1::ErrorReason>(value);
-    if (RetryPolicy::MayRepeat(kind, ServerError(reason))) repeated.insert(reason);
-  }
-  return repeated;
+// The error of a row of the shared verdicts, as the client reads it from the wire.
+Error ErrorOfVerdictRow(const std::string& reason, google::rpc::Code code) {
+  if (reason == "-") return ErrorFromStatus(code, "scripted", "");
+  return ErrorFromStatus(ToRpcStatus(FakeError{code, reason}));
 }
 
-TEST(RetryPolicyTest, EachKind_IsRepeatedForItsReasons) {
-  std::set<v1::ErrorReason> changes = {v1::ERROR_REASON_NOT_LEADER,
-                                       v1::ERROR_REASON_LEADER_NOT_AVAILABLE,
-                                       v1::ERROR_REASON_THROTTLED,
-                                       v1::ERROR_REASON_STORAGE_FULL,
-                                       v1::ERROR_REASON_SHUTTING_DOWN,
-                                       v1::ERROR_REASON_CREDENTIAL_EXPIRED,
-                                       v1::ERROR_REASON_STORAGE_FAILED,
-                                       v1::ERROR_REASON_REPLICA_BEHIND,
-                                       v1::ERROR_REASON_WRONG_PORT,
-                                       v1::ERROR_REASON_MEMBER_EXPIRED,
-                                       v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID};
-  std::set<v1::ErrorReason> others = changes;
-  changes.insert(changes.end(), v1::ERROR_REASON_PARTITION_CREATING);
-  EXPECT_EQ(RepeatedReasons(CallKind::kChange), changes);
-  others.insert({v1::ERROR_REASON_COMMIT_UNKNOWN, v1::ERROR_REASON_INTERNAL,
-                 v1::ERROR_REASON_REQUEST_TIMED_OUT});
-  EXPECT_EQ(RepeatedReasons(CallKind::kRead), others);
-  EXPECT_EQ(RepeatedReasons(CallKind::kIdempotent), others);
+TEST(RetryPolicyTest, EachSharedVerdict_IsFollowed) {
+  std::set<std::string> listed;
+  for (const std::vector<std::string>& row : ReadVectorRows("retry_verdicts.txt")) {
+    ASSERT_EQ(row.size(), 4u);
+    SCOPED_TRACE(row[0] + " " + row[1]);
+    listed.insert("ERROR_REASON_" + row[0]);
+    google::rpc::Code code = google::rpc::OK;
+    ASSERT_TRUE(google::rpc::Code_Parse(row[1], &code));
+    const Error error = ErrorOfVerdictRow(row[0], code);
+    for (const CallKind kind : {CallKind::kRead, CallKind::kIdempotent, CallKind::kChange}) {
+      const std::string& verdict = row[kind == CallKind::kChange ? 3U : 2U];
+      if (verdict == "own") continue;
+      const bool retries = PolicyOf(kind).AfterFailure(error, seconds(60)).has_value();
+      EXPECT_EQ(verdict, retries ? "retry" : "fail");
+    }
+  }
+  for (int value = 1; value <= v1::ErrorReason_MAX; ++value) {
+    if (!v1::ErrorReason_IsValid(value)) continue;
+    const std::string name = v1::ErrorReason_Name(static_cast<v1::ErrorReason>(value));
+    EXPECT_EQ(listed.count(name), 1u) << name << " has no row in retry_verdicts.txt";
+  }
+}
+
+TEST(RetryPolicyTest, NodeOfAnotherCluster_IsLeftForTheNextOne) {
+  for (const CallKind kind : {CallKind::kRead, CallKind::kChange, CallKind::kIdempotent}) {
+    EXPECT_TRUE(
+        RetryPolicy::MayRepeat(kind, ServerError(v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID)));
+    EXPECT_FALSE(RetryPolicy::MayRepeat(kind, ServerError(v1::ERROR_REASON_UNAUTHENTICATED)));
+  }
 }
 
 TEST(RetryPolicyTest, LostConnections_AreRepeatedForAllButChanges) {
