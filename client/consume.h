@@ -14,6 +14,7 @@
 //   1. Each record is delivered at least once, and in the order of its partition.
 //   2. Only a success of the handler advances the position. The next batch of the partition follows
 //      when that position is committed, so a crash repeats at most one batch of each partition.
+//      ConsumeOptions::store_interval trades that bound for speed.
 //   3. A revoke or a stop waits for the running handlers. It repeats nothing if they return within
 //      the group's lead.timeout.ms. A batch that takes longer causes a warning.
 //   4. A failure pauses only its partition, with an exponential backoff that a stored batch
@@ -124,6 +125,10 @@ struct ConsumeOptions {
   // Replaces lead.timeout.ms in the rule of `batch_records_max` if it is shorter. Set it if the
   // program waits less long for its handlers at a stop. Not negative.
   std::optional<Duration> batch_time_max = {};
+  // Zero: each batch waits until its position is stored. Otherwise positions are stored at this
+  // interval, which is faster, but a crash then repeats the batches of one interval and one more. A
+  // stop, a rebalance and a failure still store the position first. Not negative.
+  Duration store_interval = Duration(0);
 };
 
 // Returns when no handler runs any more. Errors: UNKNOWN_TOPIC_OR_PARTITION if a topic is missing,

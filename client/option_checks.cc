@@ -54,6 +54,7 @@ std::optional<Error> CheckOptions(const ConsumeOptions& options) {
           {options.batch_records_max >= 1, "batch_records_max must be at least 1"},
           {!std::holds_alternative<Offset>(options.start),
            "start cannot be an offset, because each partition has offsets of its own"},
+          {options.store_interval >= Duration(0), "store_interval must not be negative"},
           {time == nullptr || time->timestamp_ms >= 0, "start lies before 1970"},
           {options.batch_time_max.value_or(Duration(0)) >= Duration(0),
            "batch_time_max must not be negative"},

@@ -65,6 +65,8 @@ class PartitionConsumer {
   Error LossOr(const Error& ahead) const;
   Step Handle(std::vector<TailRecord> records);
   Step Store(const GroupPosition& position);
+  // Does nothing if no position is noted. A lost shard refuses the store.
+  Step StoreNoted();
 
   PartitionOutcome FailRead(const Error& error) const;
   PartitionOutcome FailPosition(const Error& error, const std::string& text) const;
@@ -82,6 +84,9 @@ class PartitionConsumer {
   TopicOffsets offsets_;
   // The stored one.
   std::optional<GroupPosition> position_;
+  // The position behind the handled records until it is stored, and the time for that.
+  std::optional<GroupPosition> noted_;
+  MonoTime store_at_ = kNever;
   // The id of the topic that the tail reads.
   std::optional<uint64_t> topic_id_;
 };
@@ -112,21 +117,24 @@ PartitionOutcome PartitionConsumer::Run() {
       // Without a position, records could expire unnoticed.
       topic_id_ = queue.start()->topic_id;
       ended = Store(*queue.start());
+    } else if (Now() >= store_at_) {
+      ended = StoreNoted();
     } else if (!queue.empty()) {
       if (!queue.HasFullBatch(limit_.records())) {
-        for (TailEvent& event : feed.Take(/*waits=*/false)) queue.Accept(std::move(event));
+        for (TailEvent& event : feed.Take(MonoTime::min())) queue.Accept(std::move(event));
       }
       ended = Handle(queue.Take(limit_.records()));
     } else if (queue.has_reached_end()) {
-      ended = PartitionOutcome{Kind::kFinished};
+      ended = StoreNoted().value_or(PartitionOutcome{Kind::kFinished});
     } else if (queue.failure().has_value()) {
-      ended = FailRead(*queue.failure());
+      ended = StoreNoted();
+      if (!ended.has_value()) ended = FailRead(*queue.failure());
     } else {
-      for (TailEvent& event : feed.Take(/*waits=*/true)) queue.Accept(std::move(event));
+      for (TailEvent& event : feed.Take(store_at_)) queue.Accept(std::move(event));
     }
     if (ended.has_value()) return *ended;
   }
-  return {};
+  return StoreNoted().value_or(PartitionOutcome());
 }
 
 PartitionConsumer::Step PartitionConsumer::Load(TailSpec* spec) {
@@ -207,10 +215,13 @@ PartitionConsumer::Step PartitionConsumer::Handle(std::vector<TailRecord> record
   const Duration time = shard_.waits().End(MemberWaits::Kind::kBatch, input_, Now());
   if (!error.has_value()) {
     limit_.NoteSuccess(batch.records().size(), time);
-    Step failed = Store(behind);
-    if (!failed.has_value()) shard_.NoteProgress();
-    return failed;
+    noted_ = behind;
+    // All partitions are due at the same moments, so their stores share requests and fsyncs.
+    store_at_ = std::min(store_at_, RoundUp(Now(), call_.options.store_interval));
+    return std::nullopt;
   }
+  // Retries must advance to a bad record, and the advice names the stored bytes.
+  if (Step failed = StoreNoted()) return failed;
   if (batch.records().size() > 1) {
     return Fail(Kind::kPartitionFailed, *error,
                 absl::StrCat("the handler failed on offsets ", batch.records()[0].offset.value(),
@@ -235,6 +246,15 @@ PartitionConsumer::Step PartitionConsumer::Store(const GroupPosition& position) 
   const Error& error = refused != nullptr ? refused->error : std::get_if<Unknown>(&outcome)->error;
   return Fail(IsDenial(error) ? Kind::kTopicFailed : Kind::kPartitionFailed, error,
               absl::StrCat("the position ", position.ToJson(), " is not stored: ", error.message));
+}
+
+PartitionConsumer::Step PartitionConsumer::StoreNoted() {
+  if (!noted_.has_value()) return std::nullopt;
+  const GroupPosition position = *std::exchange(noted_, std::nullopt);
+  store_at_ = kNever;
+  Step failed = Store(position);
+  if (!failed.has_value()) shard_.NoteProgress();
+  return failed;
 }
 
 PartitionOutcome PartitionConsumer::FailRead(const Error& error) const {

@@ -1,6 +1,6 @@
 // ConsumePartition: the function that Consume (consume.h) runs for each grant. It loads the
 // position, tails the input from there, calls the handler, and stores the position after each
-// success.
+// success, or at ConsumeOptions::store_interval.
 //
 // It never retries. After a failure, Lead grants the partition again, and that grant loads the
 // position again. So an operator can replace the position of a partition that fails.

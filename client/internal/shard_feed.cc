@@ -53,9 +53,8 @@ void ShardFeed::Reopen(const TailSpec& spec) {
   Open(old->mux, spec);
 }
 
-std::deque<TailEvent> ShardFeed::Take(bool waits) {
-  OwnedShard::Events taken =
-      shard_.TakeEvents(waits ? kNever : MonoTime::min(), Shard::State::kRevoked);
+std::deque<TailEvent> ShardFeed::Take(MonoTime until) {
+  OwnedShard::Events taken = shard_.TakeEvents(until, Shard::State::kRevoked);
   if (taken.was_full) {
     loop_.Post([state = subscription_] {
       state->is_full = false;

@@ -15,6 +15,7 @@
 #include "client/tail_event.h"
 #include "client/tail_mux.h"
 #include "client/tail_spec.h"
+#include "service/base/time.h"
 
 namespace quorum::client {
 
@@ -29,9 +30,9 @@ class ShardFeed {
   // Replaces the tail, and drops the events of the old one.
   void Reopen(const TailSpec& spec);
 
-  // Returns the events that have arrived. If there is none, `waits` waits for one while the shard
-  // is owned.
-  std::deque<TailEvent> Take(bool waits);
+  // Returns the events that have arrived. If there is none, it waits for one while the shard is
+  // owned, at most until `until`.
+  std::deque<TailEvent> Take(MonoTime until);
 
  private:
   // It belongs to the loop's thread.

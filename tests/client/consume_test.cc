@@ -142,6 +142,9 @@ TEST(ConsumeTest, BadOptions_AreNamedBeforeAnyCall) {
   };
   EXPECT_THAT(refusal({"", 0}), HasSubstr("batch_records_max"));
   EXPECT_THAT(refusal({"", 1, Offset(5)}), HasSubstr("start cannot be an offset"));
+  ConsumeOptions negative;
+  negative.store_interval = Duration(-1);
+  EXPECT_THAT(refusal(negative), HasSubstr("store_interval"));
   EXPECT_THAT(refusal({}), HasSubstr("bootstrap"));
 }
 

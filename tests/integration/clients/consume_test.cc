@@ -59,6 +59,8 @@ class ConsumeCallTest : public testing::Test {
     return client::GetKey(*client_, {"billing", "orders", partition}).value().value.value_or("");
   }
 
+  int64_t StoredOffset() { return client::GroupPosition::Parse(Stored(0)).value().offset.value(); }
+
   // The handler fails on the values "bad" and "interrupted".
   Failure ConsumeOrders() {
     const auto handle = [this](const client::Batch& batch) -> Failure {
@@ -109,6 +111,52 @@ TEST_F(ConsumeCallTest, StoredBatch_ResetsTheBackoff) {
   };
   EXPECT_FALSE(client::Consume(*client_, "orders", "billing", options_, handle).has_value());
   EXPECT_EQ(calls.load(), 2 * kRecords);
+}
+
+TEST_F(ConsumeCallTest, StoreInterval_DefersStoresButNotBeyondTheEnd) {
+  const int64_t first = Append(0, {"a", "b", "c"});
+  options_.store_interval = std::chrono::hours(24 * 365 * 100);
+  std::vector<int64_t> stored;
+  const auto handle = [&](const client::Batch&) -> Failure {
+    stored.push_back(StoredOffset());
+    return std::nullopt;
+  };
+  EXPECT_FALSE(client::Consume(*client_, "orders", "billing", options_, handle).has_value());
+  EXPECT_THAT(stored, testing::ElementsAre(first, first, first));
+  EXPECT_EQ(StoredOffset(), first + 3);
+}
+
+TEST_F(ConsumeCallTest, StoreInterval_StoresBeforeAFailureAndAtAStop) {
+  const int64_t first = Append(0, {"a", "b", "bad"});
+  options_.store_interval = std::chrono::hours(24 * 365 * 100);
+  const Failure failure = ConsumeOrders();
+  EXPECT_EQ(StoredOffset(), first + 2);
+  EXPECT_THAT(failure.value().message, testing::EndsWith(" --if-value='" + Stored(0) + "'"));
+
+  std::atomic<bool> is_handled{false};
+  options_.until_end = false;
+  options_.cancelled = [&is_handled] { return is_handled.load(); };
+  const auto handle = [&is_handled](const client::Batch&) -> Failure {
+    is_handled = true;
+    return std::nullopt;
+  };
+  EXPECT_FALSE(client::Consume(*client_, "orders", "billing", options_, handle).has_value());
+  EXPECT_EQ(StoredOffset(), first + 3);
+}
+
+TEST_F(ConsumeCallTest, StoreInterval_StoresWhileThePartitionIsIdle) {
+  const int64_t first = Append(0, {"a"});
+  options_.store_interval = std::chrono::milliseconds(200);
+  options_.until_end = false;
+  // Only a store that no stop has caused ends the call in time.
+  const MonoTime deadline = SystemClock().Now() + kWaitMax;
+  bool is_stored = false;
+  options_.cancelled = [&] {
+    is_stored = handled_ > 0 && StoredOffset() == first + 1;
+    return is_stored || SystemClock().Now() > deadline;
+  };
+  EXPECT_FALSE(ConsumeOrders().has_value());
+  EXPECT_TRUE(is_stored);
 }
 
 }  // namespace
