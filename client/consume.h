@@ -27,8 +27,8 @@
 // A frozen member may finish its batch beside its successor. So the handler's effects need the
 // fencing token, or must be idempotent.
 //
-// Memory: a partition that is behind holds its batch, about 1 MiB of further records, and up to
-// three messages of at most 4 MiB each.
+// Memory: a partition that is behind holds its batch, up to 3 MiB of further records, and up to
+// four messages beyond that. A message has about 1 MiB, and at most 4 MiB.
 //
 // Thread: any, but not a callback of the client. The handler runs on one thread for each partition.
 // Ownership: the client must live until the call returns.
