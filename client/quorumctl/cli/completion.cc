@@ -70,9 +70,9 @@ Examples:
 
 The script calls quorumctl, which asks the cluster for topics (--bootstrap or QUORUM_BOOTSTRAP).)");
 
-class Suggest : public Command {
+class OfferCompletions : public Command {
  public:
-  Suggest(const LineScan& scan, std::string typed) : typed_(std::move(typed)) {
+  OfferCompletions(const LineScan& scan, std::string typed) : typed_(std::move(typed)) {
     const size_t equals = typed_.find('=');
     if (scan.awaiting != nullptr) {
       OfferChoices(*scan.awaiting, "");
@@ -144,7 +144,7 @@ class Suggest : public Command {
 }  // namespace
 
 std::unique_ptr<Command> MakeSuggestions(const LineScan& scan, const std::string& typed) {
-  return std::make_unique<Suggest>(scan, typed);
+  return std::make_unique<OfferCompletions>(scan, typed);
 }
 
 }  // namespace quorum::client::quorumctl

@@ -25,9 +25,8 @@ inline std::string Coloured(const std::string& text, Colour colour, bool on) {
 // For a partition whose snapshot no replica has.
 inline std::string LostSnapshotAdvice(const std::string& topic) {
   return "stop no node, because its memory may hold the last copy of the keys. A topic without "
-         "keys "
-         "needs a backup. Save the keys, create the topic again, and use quorumctl import. To save "
-         "them, run: " +
+         "keys needs a backup. Save the keys, create the topic again, and use quorumctl import. To "
+         "save them, run: " +
          Suggest("list", {topic}, {"-o json"});
 }
 

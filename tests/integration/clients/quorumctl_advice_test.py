@@ -191,7 +191,7 @@ def suggestions() -> Iterator[tuple[Path, str]]:
 
 class SourceTest(QuorumctlCase):
     # Sentences about the program begin so.
-    PROSE = ("may have", "is ", "needs ")
+    PROSE = ("may have", "is ", "needs ", "copies ")
 
     def test_each_suggested_verb_and_option_exists(self) -> None:
         found = [(path, text) for path, text in suggestions() if not text.startswith(self.PROSE)]
@@ -199,7 +199,7 @@ class SourceTest(QuorumctlCase):
         for path, text in found:
             with self.subTest(text, path=path.name):
                 verb = verb_of(text.split())
-                self.assertTrue(verb)
+                self.assertTrue(verb, "if this is no command, add its first word to PROSE")
                 options = re.findall(r"(?<= )--?[a-z][a-z-]*", text.partition(" or ")[0])
                 self.assertLessEqual(set(options), options_of(verb))
 
