@@ -4,15 +4,18 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <csignal>
 #include <cstdlib>
 #include <iostream>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/quorumctl.h"
 #include "client/quorumctl/cli/stop_signals.h"
+#include "client/quorumctl/lead/keeper_spawner.h"
 #include "service/base/grpc_version/grpc_log.h"
 #include "service/base/grpc_version/grpc_options.h"
 #include "service/base/text/byte_source.h"
@@ -65,9 +68,17 @@ int FinishOutput(int code, text::CheckedOutput* output, const Streams& streams) 
   return keeps_code ? code : static_cast<int>(ExitCode::kFailed);
 }
 
+// The parser may start threads, so this guess precedes it. A wrong guess costs one idle process.
+bool MayBeConsume(const std::vector<std::string>& words) {
+  const auto command = std::find(words.begin(), words.end(), "--");
+  return std::find(words.begin(), command, "consume") != command;
+}
+
 int Main(const std::vector<std::string>& words) {
   PrepareStandardFiles();
   ExitOnSignalsAsPid1();
+  std::optional<KeeperSpawner> spawner;
+  if (MayBeConsume(words)) spawner.emplace();
   grpc_version::UseSystemResolver();
   // gRPC's log only repeats errors that quorumctl explains better.
   if (std::getenv("GRPC_VERBOSITY") == nullptr) grpc_version::RouteGrpcLog([](const auto&) {});

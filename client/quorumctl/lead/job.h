@@ -15,6 +15,10 @@
 
 namespace quorum::client::quorumctl {
 
+// The advice if a process or thread has not started, with this errno, because of a limit. Null for
+// any other errno.
+const char* LimitAdvice(int error);
+
 struct Job {
   // The program and its arguments.
   std::vector<std::string> words;

@@ -15,9 +15,11 @@
 #include "absl/strings/str_join.h"
 #include "client/lead.h"
 #include "client/quorumctl/cli/stop_signals.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/lead/group_options.h"
 #include "client/quorumctl/lead/job.h"
 #include "client/quorumctl/lead/owned_command.h"
+#include "client/quorumctl/lead/queued_warnings.h"
 #include "client/quorumctl/lead/supervised_command.h"
 #include "service/base/mutex.h"
 #include "service/base/system_clock.h"
@@ -33,41 +35,46 @@ Examples:
   quorumctl lead orders --member=pod-1 -- sh -c 'exec ./worker "$QUORUM_LEAD_PARTITION"'
   quorumctl lead backups --give-up-after=10s --hold=1m -- ./nightly.sh
 
-Instances on several machines form a group, and share the topic's partitions. With one partition
-this is leader election: one machine runs the command, and the others wait. The last example suits
-cron, because the others give up.
+Groups:
+  - Instances on several machines form a group, and share the topic's partitions. Each needs the
+    role fence.
+  - With one partition this is leader election: one machine runs the command, and the others wait.
+  - The last example suits cron, because the others give up. If the partition has no owner when
+    --give-up-after ends, quorumctl waits up to --timeout longer, so that not all instances give up.
+  - A blocked member keeps waiting, and warns about every 10 s.
 
-The command gets input only with --stdin, which needs a topic of one partition. Its variables are:
-  QUORUM_LEAD_TOPIC, QUORUM_LEAD_PARTITION, QUORUM_LEAD_MEMBER
-  QUORUM_LEAD_EPOCH, QUORUM_LEAD_TOKEN
-      the fencing token: the pair (epoch, token) increases with each new owner
-  QUORUM_LEAD_PRODUCER_ID, QUORUM_LEAD_PRODUCER_EPOCH
-      the producer stamp for the Append call, which is fenced once the partition is lost. Do not use
-      append --producer with the group's name, because that fences this owner
+The command:
+  - Put -- before the command, or quorumctl takes the command's options for its own.
+  - The command has no terminal, and inherits the output. It gets input only with --stdin, which
+    needs a topic of one partition.
+  - QUORUM_LEAD_TOPIC, QUORUM_LEAD_PARTITION and QUORUM_LEAD_MEMBER name the grant.
+  - QUORUM_LEAD_EPOCH and QUORUM_LEAD_TOKEN are the fencing token. The pair (epoch, token) increases
+    with each new owner.
+  - QUORUM_LEAD_PRODUCER_ID and QUORUM_LEAD_PRODUCER_EPOCH are the producer stamp for the Append
+    call and for snapshot upload. The stamp is fenced once the partition is lost.
+  - Do not use append --producer with the group's name, because that fences this owner.
 
-The command gets SIGTERM if its partition is revoked or quorumctl is asked to stop, and SIGKILL
-after --kill-after. It gets SIGKILL at once if its partition is lost or quorumctl is killed.
-After the command's exit, the partition stays owned until all descendants have ended. Those that
-still run after --kill-after get SIGKILL, with a warning.
+Events:
+  - The partition is revoked: the command gets SIGTERM, and SIGKILL after --kill-after. The
+    rebalance waits for the command, up to lead.timeout.ms.
+  - The partition is lost: the command gets SIGKILL at once. A partition counts as lost if no node
+    responds, or quorumctl is paused, for 0.9 of lead.timeout.ms.
+  - quorumctl gets SIGTERM, SIGINT or SIGHUP: the commands end as after a revoke. quorumctl then
+    releases its partitions, and dies of that signal.
+  - quorumctl is killed: a lead-keeper process sends SIGKILL to the command's process group. If the
+    keeper is killed too, only the command's first process dies.
+  - A command fails: the other commands get SIGTERM, and quorumctl exits.
+  - A command exits before its descendants: the partition stays owned until they have ended. Those
+    that still run after --kill-after get SIGKILL, with a warning.
 
-The exit code is 0 if all commands succeed, and otherwise that of the first one that fails. After
---give-up-after it is 5, or 6 if a command had to be stopped earlier. With --stdin, a stopped
-command does not start again, and the exit code is 6.
-
-quorumctl needs the role fence. The command has no terminal, and inherits the output. Its
-producer also works with snapshot upload. If it fails, the other commands get SIGTERM, and
-quorumctl exits with its code: 128 plus a signal, 127 if not found, 126 if not executable. A
-rebalance waits for a revoked command, up to lead.timeout.ms. A partition counts as lost if no
-node responds, or quorumctl is paused, for 0.9 of that time. If the member is replaced, the topic
-deleted, or access revoked, the command gets SIGKILL, and quorumctl exits with 1, 3 or 7. After
-SIGTERM, SIGINT or SIGHUP, quorumctl releases its partitions, and dies of that signal.
-
-If the partition has no owner when --give-up-after ends, as during a leader election, quorumctl
-waits up to --timeout longer, so that not all instances give up.
-
-Put -- before the command, or quorumctl takes the command's options for its own. A lead-keeper
-process signals the command's process group. If it is killed itself, only the command's first
-process dies.)";
+Exit codes:
+  - 0 if all commands succeed.
+  - The code of the first command that fails: 128 plus a signal, 127 if the command is not found,
+    and 126 if it cannot start for another reason.
+  - 5 after --give-up-after, or 6 if a command had to be stopped earlier.
+  - 6 if a command with --stdin was stopped, because such a command does not start again.
+  - 1 if the member is replaced, 3 if the topic is deleted, and 7 if access is revoked. The commands
+    get SIGKILL.)";
 
 struct LeadCommand : GroupCommand {
   Job job;
@@ -98,7 +105,7 @@ class LeadRun {
   ExitCode Run(const StopSignals& signals);
 
  private:
-  LeadOptions MemberOptions() const;
+  LeadOptions MemberOptions();
   void Own(Shard& shard);
   SupervisedCommand::End RunCommand(Shard& shard);
   // Returns the exit code if the time to leave has come.
@@ -112,6 +119,7 @@ class LeadRun {
   Session& session_;
   const SystemClock clock_;
   std::atomic<bool> stopping_{false};
+  QueuedWarnings warnings_;
 
   // Also guards the streams of the session.
   Mutex mutex_;
@@ -130,13 +138,14 @@ class LeadRun {
   client::Member member_;
 };
 
-LeadOptions LeadRun::MemberOptions() const {
+LeadOptions LeadRun::MemberOptions() {
   LeadOptions options;
   if (!command_.name.empty()) options.name = command_.name;
   options.member = command_.member;
   options.address = command_.address;
   options.tables = false;
   options.timeout = session_.timeout;
+  options.on_warning = [this](const std::string& warning) { warnings_.Add(warning); };
   return options;
 }
 
@@ -264,13 +273,20 @@ ExitCode LeadRun::Run(const StopSignals& signals) {
   while (!code.has_value() && !signals.came() && !member_.AwaitEnd(kShardLook)) {
     NoteOwners();
     code = Verdict();
+    MutexLock lock(&mutex_);
+    warnings_.Tell(session_);
   }
   stopping_ = true;
   member_.Leave();
   const std::optional<Error> error = member_.Wait();
+  warnings_.Tell(session_);
   if (code.has_value() || !error.has_value()) return code.value_or(ExitCode::kDone);
+  if (IsOwnLimit(*error)) {
+    return session_.Abort(ExitCode::kFailed, "lead " + command_.topic, error->message,
+                          kOwnLimitAdvice);
+  }
   return session_.Fail(CallKind::kRead, absl::StrCat("lead ", command_.topic), *error,
-                       absl::StrCat("quorumctl owners ", command_.topic));
+                       Suggest("owners", {command_.topic}));
 }
 
 ExitCode LeadCommand::Run(Session& session) {

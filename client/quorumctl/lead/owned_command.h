@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "client/error.h"
 #include "client/lead.h"
 #include "client/quorumctl/lead/supervised_command.h"
 #include "service/base/system_clock.h"
@@ -31,6 +32,13 @@ inline std::vector<std::string> VariablesOf(const Grant& grant) {
           absl::StrCat("QUORUM_LEAD_PRODUCER_EPOCH=", grant.producer.epoch)};
 }
 
+// Whether a member has ended at a limit of this process, such as that of threads.
+inline bool IsOwnLimit(const Error& error) {
+  return error.code == google::rpc::RESOURCE_EXHAUSTED && error.origin != Error::Origin::kServer;
+}
+inline constexpr char kOwnLimitAdvice[] =
+    "raise the limit, or share the partitions among more members";
+
 // How a command ends after a revoke, or when quorumctl stops.
 struct StopPolicy {
   std::function<bool()> is_stopping;
@@ -38,11 +46,10 @@ struct StopPolicy {
   Duration kill_after;
 };
 
-// Waits for the command, and kills it at once if its partition is lost. `owner` is a Shard or a
-// Batch.
-template <typename Owner>
-SupervisedCommand::End AwaitWhileOwned(SupervisedCommand& command, Owner& owner,
-                                       const StopPolicy& policy) {
+// Waits for the command, and kills it at once if its partition is lost. `command` is a
+// SupervisedCommand or a BatchCommand, and `owner` is a Shard or a Batch.
+template <typename Kept, typename Owner>
+SupervisedCommand::End AwaitWhileOwned(Kept& command, Owner& owner, const StopPolicy& policy) {
   MonoTime kill_at = kNever;
   for (;;) {
     if (const auto end = command.Await(kShardLook)) return *end;

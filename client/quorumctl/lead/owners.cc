@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/owners_watch.h"
 #include "client/quorumctl/cli/json.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/waiting.h"
 #include "client/quorumctl/lead/group_options.h"
@@ -116,7 +117,7 @@ std::optional<Error> FollowOwners(const ShowOwners& command, Session& session, s
 ExitCode ShowOwners::Run(Session& session) {
   const auto fail = [&](const Error& error) {
     return session.Fail(CallKind::kRead, absl::StrCat("owners of ", topic), error,
-                        absl::StrCat("quorumctl quorum describe ", topic, ":0"));
+                        Suggest("quorum describe", {topic + ":0"}));
   };
   const auto owners = session.admin.DescribeOwners(topic, name, session.Call());
   if (!owners.ok()) return fail(owners.error());

@@ -1,238 +1,23 @@
-// The keeper is a fork of a process with threads, so it and the command's process before its exec
-// may only call functions that are safe in a signal handler. Neither allocates memory.
-
 #include "client/quorumctl/lead/supervised_command.h"
 
-#include <fcntl.h>
 #include <poll.h>
-#include <sys/prctl.h>
-#include <sys/signalfd.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <chrono>
 #include <csignal>
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "client/quorumctl/lead/keeper.h"
+#include "client/quorumctl/lead/keeper_spawner.h"
 #include "service/base/grpc_version/grpc_options.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {
-
-// The keeper's end of the socket. It closes all higher descriptors.
-constexpr int kKeeperSocket = 3;
-
-struct KeeperOrder {
-  MonoTime kill_at;
-  bool terminate = false;
-};
-
-// A subreaper gets no signal when it adopts an orphan, so it must look for new ones.
-constexpr Duration kOrphanLook = std::chrono::milliseconds(100);
-
-int ShellCodeOf(int status) {
-  return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
-}
-
-int PollMilliseconds(Duration time) {
-  const auto rounded = std::chrono::ceil<std::chrono::milliseconds>(time).count();
-  return static_cast<int>(std::clamp<decltype(+rounded)>(rounded, 0, 60'000));
-}
-
-[[noreturn]] void BecomeCommand(char* const* words, char* const* variables, int errors) {
-  setpgid(0, 0);
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
-  for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGPIPE, SIGXFSZ}) std::signal(number, SIG_DFL);
-  sigset_t none;
-  sigemptyset(&none);
-  sigprocmask(SIG_SETMASK, &none, nullptr);
-  execvpe(words[0], words, variables);
-  const int error = errno;
-  [[maybe_unused]] const ssize_t written = write(errors, &error, sizeof(error));
-  _exit(error == ENOENT ? 127 : 126);
-}
-
-// Returns false if the keeper has no children, or the kernel does not list them.
-template <typename Visit>
-bool ForEachChild(Visit visit) {
-  std::array<char, 4096> list = {};
-  const int file = open("/proc/thread-self/children", O_RDONLY);
-  const ssize_t size = read(file, list.data(), list.size());
-  close(file);
-  pid_t child = 0;
-  // A blank follows each number, so one that is cut off is not used.
-  for (size_t i = 0; static_cast<ssize_t>(i) < size; ++i) {
-    if (list[i] != ' ') {
-      child = 10 * child + (list[i] - '0');
-    } else if (child > 0) {
-      visit(std::exchange(child, 0));
-    }
-  }
-  return size > 0;
-}
-
-// The keeper's view of the command and its descendants.
-class ProcessTree {
- public:
-  explicit ProcessTree(pid_t command) : command_(command) {}
-
-  // Empty while the command runs.
-  std::optional<int> code() const { return code_; }
-
-  // Reaps the processes that have ended. Returns false if none is left.
-  bool Reap() {
-    pid_t ended = 0;
-    while ((ended = ReapOne(WNOHANG)) > 0) {
-    }
-    return ended == 0;
-  }
-
-  // Each group gets one SIGTERM, because many programs skip their cleanup after a second one.
-  void Terminate() {
-    if (HasChildInCommandGroup()) TerminateGroup(command_);
-    if (code_.has_value()) ForEachChild([this](pid_t child) { TerminateGroup(getpgid(child)); });
-  }
-
-  void Kill() {
-    if (HasChildInCommandGroup()) kill(-command_, SIGKILL);
-    if (!code_.has_value()) kill(command_, SIGKILL);
-    const auto kill_child = [](pid_t child) { kill(child, SIGKILL); };
-    while ((ForEachChild(kill_child) || !code_.has_value()) && ReapOne(0) > 0) {
-    }
-  }
-
- private:
-  pid_t ReapOne(int flags) {
-    int status = 0;
-    const pid_t ended = waitpid(-1, &status, flags);
-    if (ended == command_ && !code_.has_value()) code_ = ShellCodeOf(status);
-    return ended;
-  }
-
-  // Without such a child, the kernel may have given the group's number to an unrelated process.
-  bool HasChildInCommandGroup() const {
-    siginfo_t unused = {};
-    return waitid(P_PGID, static_cast<id_t>(command_), &unused, WEXITED | WNOHANG | WNOWAIT) == 0;
-  }
-
-  void TerminateGroup(pid_t group) {
-    if (group <= 1) return;
-    for (pid_t& known : terminated_) {
-      if (known == 0) {
-        known = group;
-        kill(-group, SIGTERM);
-      }
-      if (known == group) return;
-    }
-  }
-
-  const pid_t command_;
-  std::optional<int> code_;
-  // Further groups get only SIGKILL.
-  std::array<pid_t, 1024> terminated_ = {};
-};
-
-// Returns when all processes have ended or must be killed. The result is End::stopped.
-bool ObeyOrders(ProcessTree& tree, int child_signals, KeeperOrder order, Duration linger) {
-  MonoTime linger_end = kNever;
-  bool terminated = false;
-  while (tree.Reap()) {
-    const MonoTime now = SystemClock().Now();
-    if (tree.code().has_value()) linger_end = std::min(linger_end, now + linger);
-    if (now >= linger_end) break;
-    MonoTime wake_at = std::min(order.kill_at, linger_end);
-    if (order.terminate) {
-      tree.Terminate();
-      terminated = true;
-      wake_at = std::min(wake_at, now + kOrphanLook);
-    }
-    std::array<pollfd, 2> sources = {{{kKeeperSocket, POLLIN, 0}, {child_signals, POLLIN, 0}}};
-    const int ready =
-        poll(sources.data(), sources.size(), PollMilliseconds(std::max(wake_at, now) - now));
-    if (ready == 0 && SystemClock().Now() >= order.kill_at) return true;
-    signalfd_siginfo unused;
-    if (sources[1].revents != 0 && read(child_signals, &unused, sizeof(unused)) < 0) return true;
-    if (sources[0].revents != 0 && recv(kKeeperSocket, &order, sizeof(order), 0) <= 0) return true;
-  }
-  return terminated;
-}
-
-// gRPC's fork handlers would disturb the connections. glibc 2.28 has no _Fork, and arm64 has no
-// SYS_fork. The order of the last arguments differs between architectures, but all are zero.
-pid_t ForkWithoutHandlers() {
-  return static_cast<pid_t>(syscall(SYS_clone, long{SIGCHLD}, 0L, 0L, 0L, 0L));
-}
-
-// glibc 2.28 has no closefrom, and Linux has close_range only since 5.9.
-void CloseFrom(int first) {
-  constexpr long kCloseRange = 436;
-  if (syscall(kCloseRange, first, ~0u, 0) == 0) return;
-  for (long file = first, end = sysconf(_SC_OPEN_MAX); file < end; ++file) {
-    close(static_cast<int>(file));
-  }
-}
-
-// The connections to the nodes must end with quorumctl, because that tells them of its end.
-void KeepOnlyOwnFiles(int socket, std::optional<int> input) {
-  // Comes first, because the input may have the number of the keeper's socket.
-  if (input.has_value()) dup2(*input, STDIN_FILENO);
-  dup3(socket, kKeeperSocket, 0);
-  fcntl(kKeeperSocket, F_SETFD, FD_CLOEXEC);
-  CloseFrom(kKeeperSocket + 1);
-  if (input.has_value()) return;
-  close(STDIN_FILENO);
-  // Takes the number that has just become free.
-  open("/dev/null", O_RDONLY);
-}
-
-// All signals are blocked.
-[[noreturn]] void BecomeKeeper(char* const* words, char* const* variables, int socket,
-                               MonoTime kill_at, Duration linger, std::optional<int> input) {
-  // A signal for quorumctl by its group, its terminal or its name must not reach the keeper.
-  setsid();
-  prctl(PR_SET_NAME, "lead-keeper");
-  prctl(PR_SET_CHILD_SUBREAPER, 1);
-  KeepOnlyOwnFiles(socket, input);
-  std::signal(SIGCHLD, SIG_DFL);
-  sigset_t of_children;
-  sigemptyset(&of_children);
-  sigaddset(&of_children, SIGCHLD);
-  const int child_signals = signalfd(-1, &of_children, SFD_CLOEXEC);
-  std::array<int, 2> errors = {};
-  const pid_t command =
-      child_signals >= 0 && pipe2(errors.data(), O_CLOEXEC) == 0 ? ForkWithoutHandlers() : -1;
-  if (command == 0) BecomeCommand(words, variables, errors[1]);
-  SupervisedCommand::End end{126, false, command < 0 ? errno : 0};
-  if (command > 0) {
-    close(errors[1]);
-    // Returns after the exec, so the process group exists from here on.
-    [[maybe_unused]] const ssize_t got = read(errors[0], &end.start_error, sizeof(end.start_error));
-    ProcessTree tree(command);
-    end.stopped = ObeyOrders(tree, child_signals, {kill_at}, linger);
-    end.killed_descendants = tree.Reap() && tree.code().has_value();
-    tree.Kill();
-    end.code = tree.code().value_or(128 + SIGKILL);
-  }
-  send(kKeeperSocket, &end, sizeof(end), MSG_NOSIGNAL);
-  // A socket that is closed with unread orders would reset the connection, and lose that message.
-  for (KeeperOrder late; recv(kKeeperSocket, &late, sizeof(late), 0) > 0;) {
-  }
-  _exit(0);
-}
-
-std::vector<char*> PointersTo(std::vector<std::string>* texts) {
-  std::vector<char*> pointers;
-  for (std::string& one : *texts) pointers.push_back(one.data());
-  pointers.push_back(nullptr);
-  return pointers;
-}
 
 std::vector<std::string> WithOwnVariables(const std::vector<std::string>& added) {
   std::vector<std::string> all = added;
@@ -249,28 +34,21 @@ std::vector<std::string> WithOwnVariables(const std::vector<std::string>& added)
 }  // namespace
 
 SupervisedCommand::SupervisedCommand(std::vector<std::string> words,
-                                     std::vector<std::string> variables, MonoTime kill_at,
-                                     Duration linger, bool passes_input, int input)
+                                     const std::vector<std::string>& variables, MonoTime kill_at,
+                                     Duration linger, bool passes_input, int input, int output)
     : kill_at_(kill_at) {
-  variables = WithOwnVariables(variables);
-  const std::vector<char*> word_pointers = PointersTo(&words);
-  const std::vector<char*> variable_pointers = PointersTo(&variables);
   std::array<int, 2> sockets = {};
   if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets.data()) != 0) {
     start_error_ = errno;
     return;
   }
-  sigset_t all;
-  sigset_t before;
-  sigfillset(&all);
-  pthread_sigmask(SIG_SETMASK, &all, &before);
-  keeper_ = ForkWithoutHandlers();
-  if (keeper_ == 0) {
-    BecomeKeeper(word_pointers.data(), variable_pointers.data(), sockets[1], kill_at, linger,
-                 passes_input ? std::optional(input) : std::nullopt);
-  }
-  if (keeper_ < 0) start_error_ = errno;
-  pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  KeeperPlan plan{std::move(words), WithOwnVariables(variables), kill_at, linger};
+  plan.socket = sockets[1];
+  plan.input = passes_input ? input : -1;
+  plan.output = output;
+  const std::optional<pid_t> spawned = KeeperSpawner::Spawn(plan);
+  keeper_ = spawned.has_value() ? *spawned : ForkKeeper(std::move(plan), /*as_sibling=*/false);
+  if (keeper_ < 0) start_error_ = -keeper_;
   close(sockets[1]);
   socket_ = sockets[0];
 }
@@ -295,12 +73,14 @@ void SupervisedCommand::Order() {
   send(socket_, &order, sizeof(order), MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-std::optional<SupervisedCommand::End> SupervisedCommand::Await(Duration time_max) {
+std::optional<SupervisedCommand::End> SupervisedCommand::Await(Duration time_max, int other) {
   if (start_error_ != 0) return End{126, false, start_error_};
-  pollfd source = {socket_, POLLIN, 0};
-  if (poll(&source, 1, PollMilliseconds(time_max)) <= 0) return std::nullopt;
+  std::array<pollfd, 2> sources = {{{socket_, POLLIN, 0}, {other, POLLIN, 0}}};
+  const int ready = poll(sources.data(), sources.size(), PollMilliseconds(time_max));
+  if (ready <= 0 || sources[0].revents == 0) return std::nullopt;
   // Without a message, somebody has killed the keeper, and the kernel has killed the command.
   End end{128 + SIGKILL};
+  end.lost_keeper = true;
   recv(socket_, &end, sizeof(end), 0);
   return end;
 }

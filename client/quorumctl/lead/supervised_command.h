@@ -1,5 +1,5 @@
-// SupervisedCommand runs the command of `lock` and `lead`, so that none of its processes
-// outlives the lease under which it runs.
+// SupervisedCommand runs the command of `lock`, `lead` and `consume`, so that none of its
+// processes outlives the lease under which it runs.
 //
 // quorumctl may be killed or paused, and can then kill nothing. So a small watchdog process, the
 // *keeper*, is the command's parent. It kills the command when its socket to quorumctl closes, and
@@ -33,13 +33,17 @@ class SupervisedCommand {
     int start_error = 0;
     // Descendants outlived the command, and got SIGKILL.
     bool killed_descendants = false;
+    // The keeper died without a report, or never ran.
+    bool lost_keeper = false;
   };
 
   // `words` is the argv. `variables` are NAME=VALUE, and are added to the environment of this
   // process. Descendants may outlive the command by `linger`, but never the deadline. Without
-  // `passes_input`, the command's stdin is /dev/null, and otherwise the descriptor `input`.
-  SupervisedCommand(std::vector<std::string> words, std::vector<std::string> variables,
-                    MonoTime kill_at, Duration linger, bool passes_input, int input = STDIN_FILENO);
+  // `passes_input`, the command's stdin is /dev/null, and otherwise the descriptor `input`. Its
+  // stdout is the descriptor `output`, or that of this process. The caller keeps both descriptors.
+  SupervisedCommand(std::vector<std::string> words, const std::vector<std::string>& variables,
+                    MonoTime kill_at, Duration linger, bool passes_input, int input = STDIN_FILENO,
+                    int output = -1);
   // Kills the command if it runs, and waits until all its processes are gone.
   ~SupervisedCommand();
   SupervisedCommand(const SupervisedCommand&) = delete;
@@ -50,14 +54,15 @@ class SupervisedCommand {
   void Terminate();
   // Replaces the deadline, which is a time of SystemClock.
   void KillAt(MonoTime time);
-  // Waits up to `time_max` until the command and all its descendants are gone.
-  std::optional<End> Await(Duration time_max);
+  // Waits up to `time_max` until the command and all its descendants are gone. The wait also ends
+  // when the descriptor `other` is readable.
+  std::optional<End> Await(Duration time_max, int other = -1);
 
  private:
   // Sends `kill_at_` and `terminate_` to the keeper.
   void Order();
 
-  // If there is no keeper, `start_error_` says why.
+  // 0 if it is unknown. If it is negative, there is no keeper, and `start_error_` says why.
   pid_t keeper_ = -1;
   int socket_ = -1;
   int start_error_ = 0;

@@ -4,6 +4,7 @@ usage: quorumctl_lead_test.py QUORUMD QUORUMCTL
 """
 
 import json
+import os
 import signal
 import subprocess
 from pathlib import Path
@@ -216,6 +217,15 @@ class LeadTest(LeadCase):
         self.assertGreater(self.jobs(len(before) + 1)[-1].token, before[-1].token)
         owner.kill()
         self.assertIn("is lost", self.ends(owner, -signal.SIGKILL)[1])
+
+    def test_a_member_without_a_node_says_so(self) -> None:
+        self.create(HASTY)
+        owner = self.lead("", "sh", "-c", JOB)
+        self.jobs(1)
+        os.set_blocking(owner.stderr.fileno(), False)
+        with self.cluster.frozen(1):
+            wait_until("the member warns",
+                       lambda: b"blocked" in (owner.stderr.buffer.read() or b""))
 
     def test_a_lasting_error_kills_the_command(self) -> None:
         self.create()
