@@ -1,26 +1,31 @@
 // `quorumctl consume`: Consume (client/consume.h) with a command as its handler.
 
-#include <sys/mman.h>
-#include <unistd.h>
+#include <sys/resource.h>
 
+#include <algorithm>
+#include <atomic>
 #include <cerrno>
+#include <csignal>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
 #include <optional>
 #include <string>
 
-#include "absl/base/thread_annotations.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/string_view.h"
 #include "client/consume.h"
 #include "client/internal/consumer_group.h"
 #include "client/quorumctl/cli/stop_signals.h"
+#include "client/quorumctl/cli/suggestion.h"
+#include "client/quorumctl/consume/batch_command.h"
+#include "client/quorumctl/consume/command_turns.h"
 #include "client/quorumctl/consume/group_topics.h"
+#include "client/quorumctl/consume/line_writer.h"
 #include "client/quorumctl/lead/group_options.h"
 #include "client/quorumctl/lead/job.h"
 #include "client/quorumctl/lead/owned_command.h"
+#include "client/quorumctl/lead/queued_warnings.h"
 #include "client/quorumctl/lead/supervised_command.h"
 #include "client/quorumctl/records/log_printer.h"
 #include "client/quorumctl/records/reading.h"
@@ -38,28 +43,47 @@ Examples:
   quorumctl consume orders --group=billing --batch=1 -o raw -- sh -c 'read -r id; ./ship "$id"'
   quorumctl consume orders --group=export --until-end -o json -- ./upload
 
-The command gets one batch of one partition on standard input, in the formats of tail. Its exit code
-0 stores the position in the group, which is a compacted topic. Delivery is at least once, and in
-order within a partition. Instances with the same group share the partitions, and the commands of
-different partitions run at the same time.
+Batches:
+  - The command gets one batch of one partition on standard input, in the formats of tail. It also
+    gets the variables of quorumctl lead, where QUORUM_LEAD_TOPIC is the group.
+  - Exit code 0 stores the position in the group, which is a compacted topic. Delivery is at least
+    once, and in order within a partition.
+  - Instances with the same group share the partitions. The commands of different partitions run at
+    the same time, and batches beyond --parallel wait in their order.
+  - Batches begin with one record, and double while they take less than a third of --kill-after and
+    of the group's lead.timeout.ms.
 
-Any other exit code pauses the partition, and its records are tried again after a back-off that
-grows from 0.1 s to 10 s. The batches then begin with one record, and double with each success. So a
-bad record ends up failing alone, and the warning has the command that skips it.
+Input:
+  - --from and --since apply only to a partition without a stored position.
+  - --since takes a time or an age, such as 2026-01-31T12:00Z or 2h. It uses the log append time,
+    not a timestamp set by the producer.
+  - A topic of keys needs history.ms. A deletion has no value in JSON, and is (tombstone) in text.
+    With -o raw and --key-separator, a deletion is the key without a separator.
 
---from and --since apply only to a partition without a stored position. --since starts it at a time
-or an age, such as 2026-01-31T12:00Z or 2h. It uses the log append time, not a timestamp set by the
-producer.
+Output:
+  - quorumctl copies each command's standard output in whole lines of up to 16 MiB, and stores the
+    position after the copy. The unfinished line of a failed command is dropped.
+  - Use --parallel=1 for binary output. The command then writes directly, as it does to a terminal.
+  - All commands share standard error.
 
-The command gets the variables of quorumctl lead, where QUORUM_LEAD_TOPIC is the group. If its
-partition moves or quorumctl is asked to stop, it gets no signal, so that it can finish. It gets
-SIGKILL after --kill-after, or at once if the partition is lost, and its batch is repeated. So
-choose a --batch that ends within that time. A longer batch needs three limits above its duration:
---kill-after, the group's lead.timeout.ms (10s by default), and for a stop also --timeout.
+Events:
+  - The command fails, or its output cannot be written: its partition pauses for 0.1 s to 10 s, and
+    begins again with one record. So a bad record ends up failing alone, and the warning has the
+    command that skips it.
+  - The partition moves, or quorumctl is asked to stop: the command gets no signal, so that it can
+    finish. After --kill-after it gets SIGKILL, and its batch is repeated. For a slower command,
+    raise both --kill-after and the group's lead.timeout.ms, which is 10s by default.
+  - The partition is lost: the command gets SIGKILL at once, and its batch is repeated.
+  - The member is blocked, as by a partition without a leader: it keeps waiting, and warns about
+    every 10 s.
+  - systemd stops the unit: set KillMode=mixed, because a command that exits with 0 at SIGTERM loses
+    its batch.
 
-With --until-end, or if the command cannot start, the first failure ends consume. The exit code is
-then the command's, 127 if the command is not found, 126 if it cannot start for another reason, or 1
-if a position is unreadable or its records are gone.)";
+Exit codes:
+  - With --until-end, a failed partition is not retried. The other partitions finish, and the exit
+    code is then that of the first failed command.
+  - With --until-end, 1 if a position is unreadable or its records are gone.
+  - 127 if the command is not found, and 126 if it cannot start for another reason.)";
 
 struct ConsumeCommand : RecordReadCommand {
   GroupTopics topics;
@@ -68,14 +92,22 @@ struct ConsumeCommand : RecordReadCommand {
   bool creates = false;
   std::string first;
   std::optional<int64_t> since_ms;
+  std::optional<size_t> parallel;
 
   void Declare(Options& options) override {
-    topics.Declare(options);
+    options.Topic(&topics.input_name, "The input").Required();
+    options
+        .NonEmpty("--group", &topics.group_name,
+                  "The consumer group: a compacted topic of positions")
+        .Utf8()
+        .Required();
     options.Text("COMMAND", &job.words, "The program and its arguments, after --").Required();
     options.Flag("--create", &creates, "Create the group if it does not exist");
     options
         .Number("--batch", &consume.batch_records_max, 1, 1'000'000, "The most records of a batch")
         .Default("1000");
+    options.Number("--parallel", &parallel, 1, 1'000'000,
+                   "The most commands at a time; default: as many as ulimit -n allows");
     options.Choice("--from", &first, {"earliest", "latest"},
                    "Where a partition without a position starts; default earliest");
     DeclareInstant(options, "--since", &since_ms, "Start such a partition at this time or age")
@@ -100,134 +132,210 @@ struct ConsumeCommand : RecordReadCommand {
   ExitCode Run(Session& session) override;
 };
 
-// A file in memory. Unlike a pipe, it blocks nobody if the command ignores its input, and unlike a
-// temporary file, it needs no writable directory.
-class BatchFile {
- public:
-  explicit BatchFile(absl::string_view bytes) {
-    while (error_ == 0 && !bytes.empty()) {
-      const ssize_t written = write(descriptor_, bytes.data(), bytes.size());
-      if (written >= 0) bytes.remove_prefix(static_cast<size_t>(written));
-      if (written < 0 && errno != EINTR) error_ = errno;
-    }
-  }
-  ~BatchFile() {
-    if (descriptor_ >= 0) close(descriptor_);
-  }
-  BatchFile(const BatchFile&) = delete;
-  BatchFile& operator=(const BatchFile&) = delete;
-
-  // The errno with which the file could not be made, or 0.
-  int error() const { return error_; }
-  // Returns the descriptor, positioned at the first byte.
-  int Rewound() const {
-    lseek(descriptor_, 0, SEEK_SET);
-    return descriptor_;
-  }
-
- private:
-  const int descriptor_ = memfd_create("batch", MFD_CLOEXEC);
-  int error_ = descriptor_ < 0 ? errno : 0;
-};
-
-// The key of Error::metadata that carries a command's exit code through Consume.
+// The key of Error::metadata that carries a command's exit code through Consume. Its value is empty
+// if the failure needs no further message.
 constexpr char kExitCodeDetail[] = "exit_code";
+
+Error CommandError(const std::string& message, const std::string& exit_code) {
+  Error error = ClientError(google::rpc::ABORTED, message);
+  error.metadata[kExitCodeDetail] = exit_code;
+  return error;
+}
+
+// For a batch that was not handled, but whose records are not to blame.
+Error InterruptedError() { return WithoutSkipAdvice(CommandError("it was interrupted", "")); }
+
+bool IsInterruption(const Error& error) {
+  return error.metadata.count(kExitCodeDetail) > 0 && error.Detail(kExitCodeDetail).empty();
+}
+
+// These signals come from outside. One may reach the command before quorumctl gets its own.
+bool IsFromOutside(int exit_code) {
+  const int number = exit_code - 128;
+  return number == SIGTERM || number == SIGINT || number == SIGHUP || number == SIGPIPE;
+}
+
+size_t CommandsThatFilesAllow() {
+  rlimit limit = {};
+  getrlimit(RLIMIT_NOFILE, &limit);
+  const size_t files = std::min<rlim_t>(limit.rlim_cur, 1'000'000);
+  // For the connections to the nodes, and for the start of one command.
+  const size_t reserve = std::max<size_t>(64, files / 8);
+  return std::max<size_t>((files - std::min(files, reserve)) / BatchCommand::kOpenFiles, 1);
+}
 
 class ConsumeVerbRun {
  public:
   ConsumeVerbRun(const ConsumeCommand& command, Session& session, const StopSignals& signals)
-      : command_(command), session_(session), signals_(signals) {}
+      : command_(command),
+        session_(session),
+        signals_(signals),
+        turns_(command.parallel.value_or(CommandsThatFilesAllow())) {}
 
   ExitCode Run();
 
  private:
+  struct Outcome {
+    SupervisedCommand::End end;
+    BatchCommand::Faults faults;
+  };
+
   // These run on the threads of the partitions.
   std::optional<Error> Handle(const Batch& batch);
-  SupervisedCommand::End RunCommand(const Batch& batch, const BatchFile& input);
-  bool IsStopping();
+  std::string InputOf(const Batch& batch);
+  Outcome RunCommand(const Batch& batch);
+  std::optional<Error> Judge(const Batch& batch, const Outcome& outcome);
+  bool IsStopping() const { return signals_.came() || start_failure_ != 0; }
+  bool IsInterrupted(const Batch& batch) const {
+    return IsStopping() || batch.state() != Shard::State::kOwned;
+  }
 
+  void TellWarnings();
   ExitCode Fail(const Error& error);
 
   const ConsumeCommand& command_;
   Session& session_;
   const StopSignals& signals_;
-  // Also guards the streams of the session.
-  Mutex mutex_;
-  // The exit code of the first command that could not start.
-  std::optional<int> start_failure_ ABSL_GUARDED_BY(mutex_);
+  CommandTurns turns_;
+  // Empty if the commands inherit the output.
+  std::optional<LineWriter> writer_;
+  QueuedWarnings warnings_;
+  // Guards the streams of the session. A thread must not wait for it while its command runs.
+  Mutex streams_mutex_;
+  // The exit code of the first command that could not start, or 0.
+  std::atomic<int> start_failure_{0};
+  std::atomic<bool> told_restored_{false};
+  std::atomic<bool> told_deletion_{false};
 };
 
-bool ConsumeVerbRun::IsStopping() {
-  MutexLock lock(&mutex_);
-  return signals_.came() || start_failure_.has_value();
+std::string ConsumeVerbRun::InputOf(const Batch& batch) {
+  const Topic& input = command_.topics.input;
+  const PartitionName partition{command_.topics.input_name, batch.partition()};
+  const int index = static_cast<int>(batch.partition());
+  if (command_.since_ms.has_value() && index < input.origins_size() &&
+      batch.records().front().offset < Offset(input.origins(index).offset()) &&
+      !told_restored_.exchange(true)) {
+    warnings_.Add("restored records have no append times, so --since includes all of them");
+  }
+  const bool has_raw_deletions = session_.raw && IsCompacted(input);
+  std::string lines;
+  for (const TailRecord& record : batch.records()) {
+    if (!has_raw_deletions || record.record.has_value()) {
+      lines += RecordLine(command_, partition, record, session_);
+    } else if (!command_.key_separator.empty()) {
+      absl::StrAppend(&lines, record.record.key(), "\n");
+    } else {
+      lines += '\n';
+      if (told_deletion_.exchange(true)) continue;
+      warnings_.Add("-o raw shows a deletion as an empty line; use -o json or --key-separator");
+    }
+  }
+  return lines;
 }
 
-SupervisedCommand::End ConsumeVerbRun::RunCommand(const Batch& batch, const BatchFile& input) {
+ConsumeVerbRun::Outcome ConsumeVerbRun::RunCommand(const Batch& batch) {
   const Job& job = command_.job;
+  const std::string input = InputOf(batch);
   for (;;) {
-    SupervisedCommand kept(job.words, VariablesOf(batch.grant()), batch.lease_end(), job.kill_after,
-                           /*passes_input=*/true, input.Rewound());
+    BatchCommand kept(job, batch, input, writer_.has_value() ? &*writer_ : nullptr);
     const SupervisedCommand::End end = AwaitWhileOwned(
         kept, batch, {[this] { return IsStopping(); }, /*sends_sigterm=*/false, job.kill_after});
     // The keeper may have reached its deadline just before it heard that the lease was renewed.
-    if (!end.stopped || IsStopping() || batch.state() != Shard::State::kOwned) return end;
+    if (!end.stopped || IsInterrupted(batch)) return {end, kept.faults()};
   }
 }
 
 std::optional<Error> ConsumeVerbRun::Handle(const Batch& batch) {
-  const PartitionName partition{command_.topics.input_name, batch.partition()};
-  std::string lines;
-  for (const TailRecord& record : batch.records()) {
-    lines += RecordLine(command_, partition, record, session_);
+  Outcome outcome;
+  const auto gives_up = [&] {
+    // The wait for a turn says nothing about the command's speed.
+    batch.RestartClock();
+    return IsInterrupted(batch);
+  };
+  const auto attempt = [&] {
+    outcome = RunCommand(batch);
+    return LimitAdvice(outcome.end.start_error) == nullptr;
+  };
+  if (!turns_.Run(gives_up, attempt)) return InterruptedError();
+  const SupervisedCommand::End& end = outcome.end;
+  if (end.start_error != 0 || end.killed_descendants) {
+    MutexLock lock(&streams_mutex_);
+    if (start_failure_ == 0) {
+      if (end.start_error != 0) start_failure_ = end.code;
+      command_.job.Report(session_, command_.topics.What(session_), end);
+    }
   }
-  const BatchFile input(lines);
-  if (input.error() != 0) {
-    return ClientError(
-        google::rpc::RESOURCE_EXHAUSTED,
-        absl::StrCat("no memory file for the batch: ", std::strerror(input.error())));
-  }
-  const SupervisedCommand::End end = RunCommand(batch, input);
-  MutexLock lock(&mutex_);
-  if (!start_failure_.has_value())
-    command_.job.Report(session_, command_.topics.What(session_), end);
-  if (end.start_error != 0) start_failure_ = start_failure_.value_or(end.code);
-  if (end.code == 0 && !end.stopped) return std::nullopt;
+  return Judge(batch, outcome);
+}
+
+std::optional<Error> ConsumeVerbRun::Judge(const Batch& batch, const Outcome& outcome) {
+  const SupervisedCommand::End& end = outcome.end;
+  if (end.start_error != 0) return InterruptedError();
   if (end.stopped) {
-    session_.Warn(absl::StrCat("the command for ", partition.ToString(), " was killed ",
-                               batch.state() == Shard::State::kLost
-                                   ? "because the partition is lost"
-                                   : "after --kill-after",
-                               ", so its batch will be repeated"));
+    const bool is_lost = batch.state() == Shard::State::kLost;
+    warnings_.Add(absl::StrCat(
+        "the command for ", command_.topics.input_name, ":", batch.partition(), " was killed ",
+        is_lost ? "because the partition is lost" : "after --kill-after",
+        outcome.faults.output == ETIMEDOUT ? " while its output waited for the reader" : "",
+        ", so its batch will be repeated"));
+    return InterruptedError();
   }
-  Error error = ClientError(google::rpc::ABORTED, absl::StrCat("exit code ", end.code));
-  // The records are not to blame for the two failures that have been explained above.
-  const bool is_explained = end.stopped || end.start_error != 0;
-  error.metadata[kExitCodeDetail] = is_explained ? "" : absl::StrCat(end.code);
+  if (const int fault = outcome.faults.input; fault != 0) {
+    return WithoutSkipAdvice(
+        CommandError(absl::StrCat("no memory file for the batch: ", std::strerror(fault)), "1"));
+  }
+  if (const int fault = outcome.faults.output; fault != 0) {
+    return WithoutSkipAdvice(
+        CommandError(absl::StrCat("cannot write the output: ", std::strerror(fault)),
+                     absl::StrCat(fault == EPIPE ? 128 + SIGPIPE : 1)));
+  }
+  if (end.code == 0) return std::nullopt;
+  const Error error = CommandError(absl::StrCat("exit code ", end.code), absl::StrCat(end.code));
+  if (signals_.came() || end.lost_keeper || IsFromOutside(end.code)) {
+    return WithoutSkipAdvice(error);
+  }
   return error;
 }
 
+void ConsumeVerbRun::TellWarnings() {
+  MutexLock lock(&streams_mutex_);
+  warnings_.Tell(session_);
+}
+
 ExitCode ConsumeVerbRun::Run() {
+  const Streams& streams = session_.streams;
+  if (streams.out_descriptor >= 0 && !streams.out_is_terminal && command_.parallel != size_t{1}) {
+    writer_.emplace(streams.out_descriptor);
+    if (const int fault = writer_->start_error(); fault != 0) {
+      return session_.Abort(ExitCode::kFailed, command_.topics.What(session_),
+                            absl::StrCat("no thread for the output: ", std::strerror(fault)),
+                            LimitAdvice(EAGAIN));
+    }
+  }
   ConsumeOptions options = command_.consume;
   options.timeout = session_.timeout;
-  options.cancelled = [this] { return IsStopping(); };
-  options.on_error = [this](uint32_t, const Error& error) {
-    if (error.metadata.count(kExitCodeDetail) > 0 && error.Detail(kExitCodeDetail).empty()) return;
-    MutexLock lock(&mutex_);
-    session_.Warn(error.message);
+  options.batch_time_max = command_.job.kill_after;
+  options.cancelled = [this] {
+    TellWarnings();
+    return IsStopping();
+  };
+  options.on_warning = [this](const std::string& warning) { warnings_.Add(warning); };
+  options.on_error = [this](uint32_t, const Error& failure) {
+    if (!IsInterruption(failure)) warnings_.Add(failure.message);
   };
   const std::optional<Error> error =
       Consume(session_.client, command_.topics.input_name, command_.topics.group_name, options,
               [this](const Batch& batch) { return Handle(batch); });
-  MutexLock lock(&mutex_);
-  if (start_failure_.has_value()) return static_cast<ExitCode>(*start_failure_);
+  TellWarnings();
+  if (start_failure_ != 0) return static_cast<ExitCode>(start_failure_.load());
   return error.has_value() ? Fail(*error) : ExitCode::kDone;
 }
 
 ExitCode ConsumeVerbRun::Fail(const Error& error) {
+  if (IsInterruption(error)) return ExitCode::kFailed;
   const GroupTopics& topics = command_.topics;
   const std::string what = topics.What(session_);
-  const std::string look =
-      absl::StrCat("quorumctl lag ", topics.input_name, " --group=", topics.group_name);
+  const std::string look = Suggest("lag", {topics.input_name}, {"--group=" + topics.group_name});
   if (int code = 0; absl::SimpleAtoi(error.Detail(kExitCodeDetail), &code)) {
     session_.Explain(what + ": the command failed", error.message,
                      "remove the cause, and run consume again; it resumes at this batch");
@@ -236,6 +344,9 @@ ExitCode ConsumeVerbRun::Fail(const Error& error) {
   if (WhyGone(error).has_value()) {
     session_.Explain(what + ": failed", error.message, "see all partitions: " + look);
     return ExitCode::kFailed;
+  }
+  if (IsOwnLimit(error)) {
+    return session_.Abort(ExitCode::kFailed, what, error.message, kOwnLimitAdvice);
   }
   return session_.Fail(CallKind::kRead, what, error, look);
 }

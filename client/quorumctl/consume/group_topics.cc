@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/internal/consumer_group.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/waiting.h"
 
 namespace quorum::client::quorumctl {
@@ -14,13 +15,6 @@ bool IsMissing(const Result<Topic>& topic) {
 }
 
 }  // namespace
-
-void GroupTopics::Declare(Options& options) {
-  options.Topic(&input_name, "The input").Required();
-  options.NonEmpty("--group", &group_name, "The consumer group: a compacted topic of positions")
-      .Utf8()
-      .Required();
-}
 
 std::string GroupTopics::What(const Session& session) const {
   return absl::StrCat(session.verb, " ", input_name, " in group ", group_name);
@@ -72,7 +66,7 @@ std::optional<ExitCode> GroupTopics::CreateGroup(const Session& session) const {
   // Several members may start together.
   if (created.error().reason == v1::ERROR_REASON_TOPIC_ALREADY_EXISTS) return std::nullopt;
   return session.Fail(CallKind::kChange, "create the group " + group_name, created.error(),
-                      "quorumctl topic describe " + group_name);
+                      Suggest("topic describe", {group_name}));
 }
 
 }  // namespace quorum::client::quorumctl

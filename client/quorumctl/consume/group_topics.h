@@ -8,7 +8,6 @@
 #include <string>
 
 #include "client/admin.h"
-#include "client/quorumctl/cli/options.h"
 #include "client/quorumctl/cli/session.h"
 
 namespace quorum::client::quorumctl {
@@ -20,7 +19,6 @@ struct GroupTopics {
   Topic input;
   Topic group;
 
-  void Declare(Options& options);
   // The attempt, for messages: "lag orders in group billing".
   std::string What(const Session& session) const;
   // Describes both topics, and with `creates` first creates a missing group. If they cannot be

@@ -1,96 +1,15 @@
-"""`quorumctl consume` and `quorumctl lag`, and positions in a restored log, against a real node.
+"""`quorumctl consume`, and positions in a restored log, against a real node.
 
 usage: quorumctl_consume_test.py QUORUMD QUORUMCTL
 """
 
 import json
 import re
-import shlex
 import signal
-import subprocess
-from pathlib import Path
 
 import case_report
-import generated_stubs
-from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
-from quorumctl_case import QUORUMCTL, QUORUMD, QuorumctlCase
-
-# No member is silent for so long by accident.
-GROUP = "--config=cleanup.policy=compact --config=lead.timeout.ms=300000"
-KEEP = 'cat >>"$TOPIC.values"'
-PICKY = 'batch=$(cat); case $batch in *poison*) exit 3;; esac; echo "$batch" >>"$TOPIC.values"'
-SLOW = 'touch "$TOPIC.began"; until test -e "$TOPIC.go"; do sleep 0.05; done; ' + KEEP
-
-
-def numbers(first, last):
-    return [str(number) for number in range(first, last + 1)]
-
-
-class ConsumeCase(QuorumctlCase):
-    @classmethod
-    def setUpClass(cls):
-        super().setUpClass()
-        generated_stubs.make(str(cls.folder / "stubs"))
-        cls.cluster = cls.enterClassContext(LocalCluster(QUORUMD, str(cls.folder), nodes=1))
-        cls.cluster.start()
-        cls.environment["QUORUM_BOOTSTRAP"] = cls.cluster.addresses[1]
-
-    def setUp(self):
-        self.topic = self.id().rsplit(".test_", 1)[1]
-        self.group = self.topic + "-group"
-        self.pair = f"{self.topic} --group={self.group}"
-
-    def create(self, partitions=1, options=""):
-        self.ctl(f"topic create {self.topic} --partitions={partitions} {options}")
-        self.ctl(f"topic create {self.group} --partitions={partitions} {GROUP}")
-
-    def append(self, values, partition=0):
-        self.ctl(f"append {self.topic}:{partition} --batch=10", stdin="\n".join(values) + "\n")
-
-    def file(self, ending) -> Path:
-        return self.folder / f"{self.topic}.{ending}"
-
-    def start(self, options="", script=KEEP):
-        with self.file("err").open("w") as errors:
-            process = self.enterContext(subprocess.Popen(
-                [QUORUMCTL, "consume", *f"{self.pair} -o raw {options}".split(), "--", "sh", "-c",
-                 script], stderr=errors, cwd=self.folder,
-                env=self.environment | {"TOPIC": self.topic}))
-        self.addCleanup(process.kill)
-        return process
-
-    def said(self):
-        return self.file("err").read_text()
-
-    def ends(self, process, code):
-        self.assertEqual(process.wait(WAIT_SECONDS), code, self.said())
-
-    def values(self):
-        return self.file("values").read_text().split() if self.file("values").exists() else []
-
-    def drain(self, options="", script=KEEP, code=0):
-        """Returns the values that one run with --until-end handles."""
-        self.file("values").unlink(missing_ok=True)
-        self.ends(self.start(f"--until-end {options}", script), code)
-        return self.values()
-
-    def lag(self, code=0):
-        return json.loads(self.ctl(f"lag {self.pair} -o json", code).stdout)["partitions"]
-
-    def position(self):
-        return self.ctl(f"get {self.group}:0 {self.topic}").stdout.strip()
-
-    def store(self, value):
-        self.ctl(f"put {self.group}:0 {self.topic}", stdin=value)
-
-    def is_gone(self, *words):
-        before = self.position()
-        self.assertEqual(self.drain(code=1), [])
-        said = self.said()
-        for word in words:
-            self.assertIn(word, said)
-        self.assertEqual(self.position(), before)
-        self.assertEqual(self.lag(10)[0]["state"], "gone")
+from consume_case import GROUP, PICKY, SLOW, ConsumeCase, numbers
+from local_cluster import wait_until
 
 
 class ConsumeTest(ConsumeCase):
@@ -109,7 +28,7 @@ class ConsumeTest(ConsumeCase):
     def test_batches_double_up_to_their_limit(self):
         self.create()
         self.append(numbers(1, 20))
-        self.assertEqual(self.drain("--batch=5", 'wc -l >>"$TOPIC.values"'),
+        self.assertEqual(self.drain("--batch=5 --kill-after=5m", 'wc -l >>"$TOPIC.values"'),
                          ["1", "2", "4", "5", "5", "3"])
 
     def test_the_command_gets_the_lines_of_tail(self):
@@ -135,14 +54,69 @@ class ConsumeTest(ConsumeCase):
         self.create(2)
         self.append([*numbers(1, 5), "poison", "6"])
         self.start(script=PICKY)
-        skip = wait_until("a record fails alone",
-                          lambda: re.search(r"run: quorumctl (put .*)\n", self.said()))
+        skip = wait_until("a record fails alone", self.advice)
         self.append(["other"], 1)
         wait_until("the other partition goes on", lambda: "other" in self.values())
         self.assertEqual(self.values(), [*numbers(1, 5), "other"])
-        self.ctl(" ".join(shlex.split(skip[1])))
+        self.paste(skip)
         wait_until("the record is skipped", lambda: "6" in self.values())
         self.assertEqual(self.values(), [*numbers(1, 5), "other", "6"])
+        self.paste(skip, 8)
+
+    def test_a_bad_record_starves_no_other_partition(self):
+        self.create(3)
+        self.append(["poison"])
+        self.append(numbers(1, 300), 1)
+        self.append(numbers(301, 600), 2)
+        self.assertCountEqual(self.drain(script=PICKY, code=3), numbers(1, 600))
+
+    def test_a_signal_from_outside_blames_no_record(self):
+        self.create()
+        self.append(["1"])
+        for name in ("TERM", "INT", "HUP", "PIPE"):
+            self.drain(script=f"kill -{name} $$", code=128 + signal.Signals["SIG" + name])
+            self.assertNotIn("skip", self.said())
+        self.drain(script="kill -SEGV $$", code=128 + signal.SIGSEGV)
+        self.assertIn("to skip the record", self.said())
+
+    def test_a_failure_after_a_stop_blames_no_record(self):
+        self.create()
+        self.append(["1"])
+        process = self.start("--kill-after=5m", SLOW + "; exit 3")
+        wait_until("the command runs", self.file("began").exists)
+        process.terminate()
+        wait_until("the member leaves", lambda: "leaving" in self.ctl(
+            f"owners {self.group} --name={self.topic}").stdout)
+        self.file("go").touch()
+        self.ends(process, -signal.SIGTERM)
+        self.assertIn("exit code 3", self.said())
+        self.assertNotIn("skip", self.said())
+
+    def test_each_change_of_a_key_arrives_and_a_deletion_shows(self):
+        self.create(options="--keys --config=history.ms=1d")
+        for line in ("put {} k v", "put {} k w", "delete {} k"):
+            self.ctl(line.format(self.topic))
+
+        def shown(form):
+            self.ctl(f"delete {self.group}:0 {self.topic}", None)
+            return self.ctl(f"consume {self.pair} --until-end {form} -- cat")
+
+        self.assertEqual(self.lag()[0]["state"], "behind")
+        changes = map(json.loads, shown("-o json-text").stdout.splitlines())
+        self.assertEqual([change.get("valueText") for change in changes], ["v", "w", None])
+        self.assertRegex(shown("").stdout, r"k +\(tombstone\)\n$")
+        self.assertEqual(shown("-o raw -K =").stdout, "k=v\nk=w\nk\n")
+        self.assertIn("a deletion as an empty line", shown("-o raw").stderr)
+        self.assertEqual(self.lag()[0]["state"], "current")
+
+    def test_a_member_without_a_node_says_so(self):
+        self.create()
+        self.ctl(f"topic alter {self.group} --config=lead.timeout.ms=10000")
+        self.append(["1"])
+        self.start()
+        wait_until("the record is handled", self.values)
+        with self.cluster.frozen(1):
+            wait_until("the member warns", lambda: re.search("warning: .*blocked", self.said()))
 
     def test_a_failure_ends_a_run_with_its_code(self):
         self.create()
@@ -213,7 +187,7 @@ class ConsumeTest(ConsumeCase):
                                       ("small", GROUP, "topic alter small --partitions=2")):
             self.ctl(f"topic create {name} {options}")
             self.refuses(f"consume {self.topic} --group={name} --create -- true", 5, reason)
-        self.refuses(f"consume hashed --group={self.group} --create -- true", 5, "watch")
+        self.refuses(f"consume hashed --group={self.group} --create -- true", 5, "history.ms")
         self.refuses(f"consume absent --group={self.group} --create -- true", 3, "absent")
         self.ctl(f"topic describe {self.group}", 3)
 
@@ -236,8 +210,8 @@ class ConsumeTest(ConsumeCase):
         self.ctl(f"topic trim {self.topic}:0 --before={end}")
         self.append(["3"])
         self.is_gone(f"below offset {end} were removed")
-        self.ctl(re.search(r"run: quorumctl (delete .*)\n", self.said())[1])
-        self.assertEqual(self.drain(), ["3"])
+        self.paste(self.advice())
+        self.assertEqual(self.drain("--from=latest"), ["3"])
 
     def test_growth_is_followed_until_the_input_outgrows_the_group(self):
         self.create()
@@ -253,21 +227,6 @@ class ConsumeTest(ConsumeCase):
                          ["current", "current", "uncovered"])
         self.ctl(re.search(r"grow the group: quorumctl (.*)\n", self.said())[1])
         self.lag()
-
-    def test_lag_counts_from_the_first_unread_record(self):
-        self.create(2)
-        self.append(["1"])
-        self.assertEqual([(entry["state"], entry["behind"]) for entry in self.lag()],
-                         [("behind", "1"), ("current", "0")])
-        self.drain()
-        self.ctl(f"lag {self.pair} --max-age=0")
-        # The age is that of the append, and a control record is no record.
-        self.ctl(f"append {self.topic}:0 --producer=p --input=json",
-                 stdin='{"valueText":"2","timestampMs":"1000"}\n')
-        first = self.lag()[0]
-        self.assertEqual((first["state"], first["behind"]), ("behind", "1"))
-        self.ctl(f"lag {self.pair} --max-age=30d")
-        self.refuses(f"lag {self.pair} --max-age=0", 10, f"{self.topic}:0 has an unread record")
 
 
 class RestoredTest(ConsumeCase):
@@ -299,6 +258,7 @@ class RestoredTest(ConsumeCase):
         self.restore()
         for start in ("--from=earliest", "--since=1d"):
             self.assertEqual(self.drain(start, PICKY, 3), numbers(1, 3))
+            self.assertEqual("no append times" in self.said(), "since" in start)
             self.assertEqual(self.drain(start), ["poison", "4"])
             self.ctl(f"delete {self.group}:0 {self.topic}")
 

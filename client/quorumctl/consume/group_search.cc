@@ -1,0 +1,134 @@
+#include "client/quorumctl/consume/group_search.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/string_view.h"
+#include "absl/strings/strip.h"
+#include "client/admin.h"
+#include "client/internal/consumer_group.h"
+#include "client/kv.h"
+#include "client/read.h"
+#include "client/tail_cursor.h"
+
+namespace quorum::client::quorumctl {
+namespace {
+
+constexpr int64_t kSampleRecords = 16;
+// Pages may hold only the control records of grants.
+constexpr int kSamplePagesMax = 8;
+
+// The topics that the caller may read, by name.
+using ReadableTopics = std::map<std::string, const Topic*>;
+
+// Each denied call is a line in the audit log, and many of them raise an alert.
+bool MayReadTopic(const Result<v1::DescribeCallerResponse>& caller, const std::string& topic) {
+  if (!caller.ok() || caller.value().access_mode() != "enforce") return true;
+  if (caller.value().principal() == "node" || !caller.value().has_catalog_position()) return true;
+  for (const v1::AccessGrant& grant : caller.value().grants()) {
+    if (grant.role() == v1::ACCESS_ROLE_ADMIN) return true;
+    if (grant.role() != v1::ACCESS_ROLE_READ && grant.role() != v1::ACCESS_ROLE_MANAGE) continue;
+    absl::string_view name = grant.topic();
+    if (absl::ConsumeSuffix(&name, "*") ? absl::StartsWith(topic, name) : name == topic) {
+      return true;
+    }
+  }
+  return false;
+}
+
+// A position with a topic id counts under any key, because its input may have been deleted.
+bool IsPositionRecord(const v1::Record& record, const ReadableTopics& topics) {
+  const bool names_topic = topics.count(record.key()) > 0;
+  if (!names_topic && !absl::StartsWith(record.value(), "{\"topicId\":")) return false;
+  return GroupPosition::Parse(record.value()).ok();
+}
+
+Result<bool> BeginsWithPosition(const GroupCalls& calls, const Topic& topic,
+                                const ReadableTopics& topics) {
+  ReadSpec spec{{topic.name(), 0}};
+  spec.max_records = kSampleRecords;
+  spec.linearizable = true;
+  int64_t seen = 0;
+  for (int pages = 0; pages < kSamplePagesMax && seen < kSampleRecords; ++pages) {
+    Result<v1::ReadResponse> page = ReadLog(calls.client(), spec, calls.Call());
+    if (!page.ok()) return page.error();
+    for (v1::RecordBatch& batch : *page.value().mutable_batches()) {
+      for (const TailRecord& record : TakeRecords(&batch)) {
+        if (IsPositionRecord(record.record, topics)) return true;
+        ++seen;
+      }
+    }
+    if (!ContinueAfter(page.value(), &spec)) break;
+  }
+  return false;
+}
+
+// The topic or its input is denied, or was deleted meanwhile.
+bool IsOutOfSight(const Error& error) {
+  return error.reason == v1::ERROR_REASON_ACCESS_DENIED ||
+         error.reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION;
+}
+
+// Adds a GroupLag for each input of `group` that is `wanted`, or for all if that is empty.
+std::optional<Error> AddInputs(const GroupCalls& calls, const Topic& group,
+                               const ReadableTopics& topics, const std::string& wanted,
+                               std::vector<GroupLag>* groups) {
+  const KV positions(calls.client(), group.name(), KVOptions{calls.Call(), 0u});
+  const Result<std::vector<KeyEntry>> entries = positions.List(wanted, {/*keys_only=*/true});
+  if (!entries.ok()) return entries.error();
+  for (const KeyEntry& entry : entries.value()) {
+    if (!wanted.empty() && entry.key != wanted) continue;
+    const auto known = topics.find(entry.key);
+    if (known == topics.end() || FindInputFault(*known->second, group.name()).has_value()) continue;
+    const Result<Topic> input = Admin(calls.client()).DescribeTopic(entry.key, calls.Call());
+    if (input.ok()) {
+      groups->push_back({input.value(), group});
+    } else if (!IsOutOfSight(input.error())) {
+      return input.error();
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+FoundGroups FindGroups(GroupCalls& calls, const std::string& input, const std::string& group) {
+  FoundGroups found;
+  const Admin admin(calls.client());
+  const Result<std::vector<Topic>> listed = admin.ListTopics(/*internal=*/false, calls.Call());
+  if (!listed.ok()) {
+    found.failures.push_back({"", listed.error()});
+    return found;
+  }
+  const Result<v1::DescribeCallerResponse> caller = admin.DescribeCaller(calls.Call());
+  ReadableTopics topics;
+  std::vector<const Topic*> candidates;
+  for (const Topic& topic : listed.value()) {
+    if (!MayReadTopic(caller, topic.name())) continue;
+    topics[topic.name()] = &topic;
+    const bool is_wanted = group.empty() || topic.name() == group;
+    if (is_wanted && !FindGroupFault(topic).has_value()) candidates.push_back(&topic);
+  }
+  std::vector<std::vector<GroupLag>> groups(candidates.size());
+  std::vector<std::optional<Error>> errors(candidates.size());
+  calls.ForEach(candidates.size(), [&](size_t at) {
+    if (group.empty()) {
+      const Result<bool> is_group = BeginsWithPosition(calls, *candidates[at], topics);
+      if (!is_group.ok()) errors[at] = is_group.error();
+      if (!is_group.ok() || !is_group.value()) return;
+    }
+    errors[at] = AddInputs(calls, *candidates[at], topics, input, &groups[at]);
+  });
+  for (size_t at = 0; at < candidates.size(); ++at) {
+    for (GroupLag& lag : groups[at]) found.groups.push_back(std::move(lag));
+    if (!errors[at].has_value() || IsOutOfSight(*errors[at])) continue;
+    found.failures.push_back({candidates[at]->name(), *errors[at]});
+  }
+  return found;
+}
+
+}  // namespace quorum::client::quorumctl

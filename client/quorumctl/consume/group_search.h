@@ -1,0 +1,37 @@
+// FindGroups: finds consumer groups whose names are not known.
+//
+// No node knows which topics are groups. A group is a compacted topic without a partitioner, and
+// its partition 0 has a position under the name of each input. List would make the nodes load the
+// keys of every such topic. So the search reads the first few records, and lists a partition only
+// if one of them is a position.
+//
+// Thread: any. Nothing here prints.
+
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "client/error.h"
+#include "client/quorumctl/consume/group_calls.h"
+#include "client/quorumctl/consume/group_lag.h"
+
+namespace quorum::client::quorumctl {
+
+struct FoundGroups {
+  struct Failure {
+    // The topic that may be a group; empty if the topics could not be listed.
+    std::string topic;
+    Error error;
+  };
+
+  // Sorted by group, and then by input. They are not measured yet.
+  std::vector<GroupLag> groups;
+  std::vector<Failure> failures;
+};
+
+// An empty `input` or `group` stands for any. Topics that the caller may not read are skipped.
+FoundGroups FindGroups(GroupCalls& calls, const std::string& input = "",
+                       const std::string& group = "");
+
+}  // namespace quorum::client::quorumctl

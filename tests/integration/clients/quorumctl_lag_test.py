@@ -1,0 +1,139 @@
+"""`quorumctl lag`, and the note of `quorumctl doctor` on groups, against real nodes.
+
+usage: quorumctl_lag_test.py QUORUMD QUORUMCTL
+"""
+
+import json
+import re
+
+import case_report
+from consume_case import GROUP, ConsumeCase
+from local_cluster import wait_until
+
+
+def samples(text):
+    lines = (line.split() for line in text.splitlines() if not line.startswith("#"))
+    return {name: float(value) for name, value in lines}
+
+
+class LagTest(ConsumeCase):
+    def pairs(self, words="", code=0):
+        groups = json.loads(self.ctl(f"lag {words} -o json", code).stdout)["groups"]
+        return [(one["group"], one["topic"]) for one in groups]
+
+    def test_lag_counts_from_the_first_unread_record(self):
+        self.create(2)
+        self.append(["1"])
+        self.assertEqual([(entry["state"], entry["behind"]) for entry in self.lag()],
+                         [("behind", "1"), ("current", "0")])
+        self.drain()
+        self.ctl(f"lag {self.pair} --max-age=0")
+        # The age is that of the append, and a control record is no record.
+        self.ctl(f"append {self.topic}:0 --producer=p --input=json",
+                 stdin='{"valueText":"2","timestampMs":"1000"}\n')
+        first = self.lag()[0]
+        self.assertEqual((first["state"], first["behind"]), ("behind", "1"))
+        self.ctl(f"lag {self.pair} --max-age=30d")
+        self.refuses(f"lag {self.pair} --max-age=0", 10, f"{self.topic}:0 has an unread record")
+
+    def test_a_position_that_was_rewound_by_hand_is_valid(self):
+        self.create()
+        self.append(["1", "2"])
+        offset = json.loads(self.ctl(f"read {self.topic}:0 -o json").stdout.split()[1])["offset"]
+        self.cluster.restart(1)
+        self.append(["3"])
+        self.drain()
+        self.store(json.dumps(json.loads(self.position()) | {"offset": offset}))
+        self.assertEqual(self.lag()[0]["state"], "behind")
+        self.assertEqual(self.drain(), ["2", "3"])
+
+    def test_groups_are_found_without_their_names(self):
+        self.create(2)
+        self.drain()
+        self.ctl("topic create other")
+        self.ctl(f"consume other --group={self.group} --until-end -- true")
+        self.ctl(f"consume {self.topic} --group=second --create --until-end -- true")
+        # Neither a topic's name as key nor a position as value makes a group.
+        self.ctl(f"topic create settings {GROUP}")
+        self.ctl(f"put settings:0 {self.topic} blue")
+        self.ctl('put settings:0 cursor {"offset":"1"}')
+        self.ctl("topic create hashed --keys")
+        self.ctl(f'put hashed {self.topic} {{"offset":"1"}}')
+        self.assertEqual(self.pairs(self.topic), [(self.group, self.topic), ("second", self.topic)])
+        self.assertEqual(self.pairs(f"--group={self.group}"),
+                         [(self.group, self.topic), (self.group, "other")])
+        self.assertLessEqual({(self.group, "other"), ("second", self.topic)},
+                             set(self.pairs(code=None)))
+        self.assertRegex(self.ctl("lag other").stdout, rf"\n{self.group} +other +current +0 ")
+        self.refuses("lag absent", 3, "absent")
+        self.refuses("lag --group=absent", 3, "absent")
+        self.refuses("lag --group=hashed", 5, "key.partitioner")
+
+    def test_the_first_input_of_a_group_may_be_deleted(self):
+        self.create()
+        self.ctl("topic create first")
+        self.ctl("append first:0", stdin="v\n" * 20)
+        self.ctl(f"consume first --group={self.group} --batch=1 --until-end -- true")
+        self.ctl("topic delete first")
+        self.drain()
+        self.assertEqual(self.pairs(self.topic), [(self.group, self.topic)])
+
+    def test_a_gone_position_shows_everywhere(self):
+        self.create(2)
+        self.append(["1"], 1)
+        self.drain()
+        self.append(["2"], 1)
+        self.store('{"offset":"5000"}')
+        self.refuses(f"lag {self.topic}", 10, f"{self.topic}:0 in group {self.group} is gone")
+        found = samples(self.ctl("lag -o prometheus", 10).stdout)
+        gone, behind = (f'{{group="{self.group}",topic="{self.topic}",partition="{index}"}}'
+                        for index in range(2))
+        self.assertEqual([found["quorumctl_consumer_blocked" + one] for one in (gone, behind)],
+                         [1, 0])
+        self.assertNotIn("quorumctl_consumer_lag_seconds" + gone, found)
+        self.assertIn("quorumctl_consumer_lag_seconds" + behind, found)
+        self.assertEqual(found["quorumctl_consumer_lag_offsets" + behind], 1)
+        self.assertEqual(found["quorumctl_lag_complete"], 1)
+
+        def notes():
+            findings = json.loads(self.ctl("doctor -o json", None).stdout)["findings"]
+            return [one for one in findings if one["check"] == "groups"]
+
+        # The search of doctor has a time limit.
+        note, = wait_until("doctor names the group", notes)
+        self.assertEqual((note["severity"], note["partitions"]), ("note", [f"{self.topic}:0"]))
+        self.ctl(note["command"].removeprefix("quorumctl "), 10)
+
+    def test_metrics_tell_of_a_failure(self):
+        for words in ("absent --group=absent", "absent"):
+            found = samples(self.ctl(f"lag {words} -o prometheus", 3).stdout)
+            self.assertEqual(found["quorumctl_lag_complete"], 0)
+        with self.cluster.frozen(1):
+            found = samples(self.ctl("lag -o prometheus --timeout=200ms", None).stdout)
+        self.assertEqual(found["quorumctl_lag_complete"], 0)
+
+
+class LeaderlessTest(ConsumeCase):
+    node_count = 3
+
+    def test_a_partition_without_a_leader_hides_no_other(self):
+        self.cluster.create_topic(self.topic, 3, replicas=1)
+        self.ctl(f"topic create {self.group} --partitions=3 --replicas=3 {GROUP}")
+        self.drain()
+        lost = [index for index, one in
+                enumerate(self.json(f"topic describe {self.topic}")["partitions"])
+                if one["replicas"][0]["nodeId"] == 3]
+        self.assertEqual(len(lost), 1)
+        self.cluster.kill(3)
+        self.ctl(f"list {self.group}")
+        expected = ["unknown" if index in lost else "current" for index in range(3)]
+        table = self.ctl(f"lag {self.pair} --timeout=10s", 4).stdout
+        self.assertEqual(re.findall(r":\d +(\w+)", table), expected)
+        self.assertEqual(self.ctl(f"lag {self.pair} --timeout=1s -o json", 4).stdout, "")
+        found = samples(self.ctl("lag --timeout=10s -o prometheus", 4).stdout)
+        self.assertEqual([value for name, value in found.items() if "blocked" in name],
+                         [index in lost for index in range(3)])
+
+
+if __name__ == "__main__":
+    case_report.main()
