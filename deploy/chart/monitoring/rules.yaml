@@ -352,3 +352,19 @@ groups:
         annotations:
           summary: "The CronJob {{ $labels.namespace }}/{{ $labels.cronjob }} is stuck, failing or suspended."
           runbook: docs/operations/troubleshooting.md, "A backup is overdue"
+  # These series come from `quorumctl lag -o prometheus`, through a job of your own. Without them, the alert is silent.
+  - name: quorum-consumers
+    rules:
+      # A report that is incomplete or old may hide a stuck group, so it fires too, without a group.
+      - alert: QuorumConsumerGroupStuck
+        expr: |-
+          group by (job, instance, group, topic) (
+            quorumctl_consumer_lag_seconds > 600 or quorumctl_consumer_blocked == 1
+            or quorumctl_lag_complete == 0 or time() - quorumctl_lag_timestamp_seconds > 600)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ if $labels.group }}The consumer group {{ $labels.group }} is blocked or far behind on {{ $labels.topic }}.
+            {{- else }}The report of quorumctl lag on {{ $labels.instance }} is incomplete or old.{{ end }}
+          runbook: docs/operations/troubleshooting.md, "A consumer group is stuck"

@@ -354,3 +354,25 @@ tests:
     promql_expr_test:
       - {eval_time: 15m, expr: &CallsDenied 'count by (job, instance) (ALERTS{alertname="QuorumCallsDenied",alertstate="firing"})'}
       - {eval_time: 20m, expr: *CallsDenied, exp_samples: [{labels: '{job="quorum",instance="bad"}', value: 1}]}
+  - name: QuorumConsumerGroupStuck
+    interval: 1m
+    input_series:
+      - {series: 'quorumctl_consumer_lag_seconds{instance="good",group="slow",topic="t",partition="0"}', values: 601+0x9}
+      - {series: 'quorumctl_consumer_lag_seconds{instance="good",group="slow",topic="t",partition="1"}', values: 900+0x9}
+      - {series: 'quorumctl_consumer_lag_seconds{instance="good",group="fine",topic="t",partition="0"}', values: 600+0x9}
+      - {series: 'quorumctl_consumer_blocked{instance="good",group="fine",topic="t",partition="0"}', values: 0+0x9}
+      - {series: 'quorumctl_consumer_blocked{instance="good",group="gone",topic="t",partition="0"}', values: 1+0x9}
+      - {series: 'quorumctl_lag_complete{instance="good"}', values: 1+0x9}
+      - {series: 'quorumctl_lag_timestamp_seconds{instance="good"}', values: -600+60x9}
+      - {series: 'quorumctl_lag_complete{instance="cut"}', values: 0+0x9}
+      - {series: 'quorumctl_lag_complete{instance="old"}', values: 1+0x9}
+      - {series: 'quorumctl_lag_timestamp_seconds{instance="old"}', values: -601+0x9}
+    promql_expr_test:
+      - {eval_time: 4m, expr: &GroupStuck 'count by (instance, group) (ALERTS{alertname="QuorumConsumerGroupStuck",alertstate="firing"})'}
+      - eval_time: 5m
+        expr: *GroupStuck
+        exp_samples:
+          - {labels: '{instance="good",group="slow"}', value: 1}
+          - {labels: '{instance="good",group="gone"}', value: 1}
+          - {labels: '{instance="cut"}', value: 1}
+          - {labels: '{instance="old"}', value: 1}
