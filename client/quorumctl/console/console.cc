@@ -14,16 +14,21 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/roles.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cluster/key_usage.h"
 #include "client/quorumctl/cluster/moves.h"
 #include "client/quorumctl/cluster/status_rows.h"
 #include "client/quorumctl/console/server.h"
+#include "client/quorumctl/consume/group_calls.h"
+#include "client/quorumctl/consume/group_lag.h"
+#include "client/quorumctl/consume/group_search.h"
 #include "client/quorumctl/diagnosis/findings.h"
 #include "client/quorumctl/diagnosis/survey.h"
 #include "client/read.h"
 #include "client/tail_cursor.h"
 #include "service/base/mutex.h"
+#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -34,19 +39,24 @@ Examples:
   quorumctl console
   quorumctl console --port=7100
 
-The command prints a URL, and serves it on 127.0.0.1 until Ctrl-C. The page is read-only, and uses
-your credentials. The URL contains a secret that changes at each start. Do not share it, because any
-local user who has it can read what you can.
+Access:
+  - The command prints a URL, and serves it on 127.0.0.1 until Ctrl-C. The page is read-only, and
+    uses your credentials.
+  - Do not share the URL, because any local user who has it can read what you can. Its secret
+    changes at each start.
+  - With ACLs, the console needs the observe role. It needs the read role to show a topic's records
+    or its consumer groups.
 
-Suggested commands carry the console's connection flags, but not its environment variables. The page
-polls every second, or less often if the cluster answers slowly. Unlike doctor, it does not recheck,
-so elections briefly appear as problems.
+The page:
+  - The page polls every second, or less often if the cluster answers slowly. Unlike doctor, it does
+    not recheck, so elections briefly appear as problems.
+  - The page looks for consumer groups only when you ask.
+  - Suggested commands carry the console's connection flags, but not its environment variables.
 
-With ACLs, the console needs the observe role, and the read role to show a topic's records.
-
-With -o json the command prints {"url": ...}. It exits with 1 if its port is in use. Its calls
-time out after 4 s (--timeout), the first after 30 s. Its internal JSON is not a stable
-interface.)";
+Scripts:
+  - With -o json the command prints {"url": ...}. Its internal JSON is not a stable interface.
+  - The command exits with 1 if its port is in use.
+  - Calls time out after 4 s (--timeout), the first after 30 s.)";
 
 struct Console : Command {
   // 0: any free port.
@@ -72,6 +82,8 @@ struct Console : Command {
 
 // For each call, unless the user gives a time-out. A node waits 2 s for a missing leader.
 constexpr Duration kConsoleCallTime = std::chrono::seconds(4);
+// The page gives up after a minute.
+constexpr Duration kConsoleSearchTime = std::chrono::seconds(45);
 constexpr size_t kConsoleMovesMax = 20;
 constexpr size_t kConsolePartitionsOfFindingMax = 5;
 constexpr int64_t kConsoleOffsetsMax = 100;
@@ -237,6 +249,23 @@ std::string ConsoleOwners(console::Query query, const Admin& admin, const CallOp
   return owners.ok() ? ConsoleValue(ToJson(owners.value())) : ConsoleFailure(owners.error());
 }
 
+std::string ConsoleGroups(const QuorumClient& client, const CallOptions& call) {
+  GroupCalls calls(client, call.timeout, SystemClock().Now() + kConsoleSearchTime);
+  FoundGroups found = FindGroups(calls);
+  Json unsearched = Json::array();
+  for (const FoundGroups::Failure& failure : found.failures) {
+    if (failure.topic.empty()) return ConsoleFailure(failure.error);
+    unsearched.push_back(failure.topic);
+  }
+  MeasureGroups(calls, /*with_owners=*/true, &found.groups);
+  Json groups = Json::array();
+  for (const GroupLag& lag : found.groups) {
+    groups.push_back(GroupLagJson(lag));
+    groups.back()["ownersKnown"] = !lag.owners_error.has_value();
+  }
+  return ConsoleValue({{"groups", std::move(groups)}, {"unsearched", std::move(unsearched)}});
+}
+
 ExitCode Console::Run(Session& session) {
   // A wrong address or a missing ACL entry is reported in the terminal.
   const auto first = session.admin.DescribeNode(/*with_details=*/false, session.Call());
@@ -256,6 +285,7 @@ ExitCode Console::Run(Session& session) {
       {"state", state},
       {"partition", [&](Query q) { return ConsolePartition(std::move(q), session.admin, call); }},
       {"records", [&](Query q) { return ConsoleRecords(std::move(q), session.client, call); }},
+      {"groups", [&](const Query&) { return ConsoleGroups(session.client, call); }},
       {"owners", [&](Query q) { return ConsoleOwners(std::move(q), session.admin, call); }}};
   const absl::Status status = console::Serve(port, answers, [&](const std::string& url) {
     if (session.streams.err_is_terminal) {

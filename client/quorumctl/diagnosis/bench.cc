@@ -20,6 +20,7 @@
 #include "client/producer.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/stop_signals.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/diagnosis/checks.h"
 #include "client/quorumctl/diagnosis/latencies.h"
@@ -41,15 +42,17 @@ Examples:
   quorumctl bench --writers=1 --duration=5s
   quorumctl bench --rate=2000 --size=1KiB -o json | jq .latencyMs.p99
 
-The command creates a topic with a random name, appends random bytes, and deletes the topic, even
-after Ctrl-C. Only SIGKILL or a failed deletion leaves the topic behind. The topic retains 10
-minutes or about 1 GiB.
+The topic:
+  - The command creates a topic with a random name, appends random bytes, and deletes the topic,
+    even after Ctrl-C. Only SIGKILL or a failed deletion leaves the topic behind.
+  - The topic retains 10 minutes or about 1 GiB.
+  - The command needs the manage role on 'quorumctl-bench-*', or on the names of --prefix.
 
-The command touches no other topic, but slows other clients: use --rate on a cluster in production.
-It needs the manage role on 'quorumctl-bench-*', or on the names of --prefix.
-
-With --rate, latency counts from the scheduled send time. The limits are 1 MB per record, 4 MB per
-append, and 1 GiB in flight.)";
+The load:
+  - Use --rate on a cluster in production. The command touches no other topic, but slows other
+    clients.
+  - With --rate, latency counts from the scheduled send time.
+  - The limits are 1 MB per record, 4 MB per append, and 1 GiB in flight.)";
 
 // The defaults of a node's --record-bytes-max and --batch-bytes-max, less the framing.
 constexpr int64_t kBenchValueBytesMax = 1'000'000;
@@ -283,7 +286,7 @@ bool RemoveBenchTopic(const std::string& name, std::optional<uint64_t> id, const
     return true;
   }
   session.Explain(absl::StrCat("bench: its topic ", name, " may still exist"),
-                  WhyLine(deleted.error()), "delete it later: quorumctl topic delete " + name);
+                  WhyLine(deleted.error()), "delete it later: " + Suggest("topic delete", {name}));
   return false;
 }
 

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cluster/key_usage.h"
 #include "client/quorumctl/diagnosis/checks.h"
 
@@ -41,7 +42,7 @@ void NameKeyTopic(const v1::DescribeNodeResponse::KeyTables& tables, Finding* fi
     absl::StrAppend(&finding->summary, "; the largest topic is ", name, " with ",
                     RoughSize(static_cast<double>(most)));
   }
-  if (!name.empty()) finding->command = "quorumctl topic describe " + name;
+  if (!name.empty()) finding->command = Suggest("topic describe", {name});
 }
 
 Finding& AddFullLeases(const KeyUsage& usage, const char* advice, Findings* found) {
@@ -50,7 +51,7 @@ Finding& AddFullLeases(const KeyUsage& usage, const char* advice, Findings* foun
                                  RoughSize(static_cast<double>(usage.Total().size_bytes())),
                                  " of keys, and ", usage.LimitText(),
                                  " are used; at the limit, new keys and locks are refused"))
-      .Advise(advice, "quorumctl topic describe " + usage.topic, kKeysHeading);
+      .Advise(advice, Suggest("topic describe", {usage.topic}), kKeysHeading);
 }
 
 }  // namespace
@@ -67,7 +68,7 @@ void CheckKeyTables(const Survey& survey, Findings* found) {
           .Advise(
               "keep named producers that may be idle out of partitions that scripts or short-lived "
               "clients write",
-              "quorumctl quorum describe " + full[0], kKeysHeading);
+              Suggest("quorum describe", {full[0]}), kKeysHeading);
     }
     const v1::DescribeNodeResponse::KeyTables& tables = node.report->key_tables();
     const auto size = static_cast<double>(tables.size_bytes());
@@ -123,7 +124,7 @@ void CheckHistories(const Survey& survey, Findings* found) {
                     ? "renewals count too: move the leases to a topic without history.ms, or raise "
                       "history.bytes"
                     : "raise history.bytes, or move the busiest keys to another topic",
-                "quorumctl topic describe " + topic, "The history is too short")
+                Suggest("topic describe", {topic}), "The history is too short")
         .partitions = history.partitions;
   }
 }

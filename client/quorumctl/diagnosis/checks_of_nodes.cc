@@ -14,7 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/quorumctl/cli/messages.h"
-#include "client/quorumctl/cli/roles.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/diagnosis/checks.h"
 #include "service/base/tls/certificate.h"
 #include "service/base/tls/tls_files.h"

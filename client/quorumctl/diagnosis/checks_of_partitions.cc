@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/quorumctl/cli/messages.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/diagnosis/checks.h"
 
 namespace quorum::client::quorumctl {
@@ -68,9 +69,9 @@ std::string CommandForLeaderless(const Survey& survey) {
   std::set<int32_t> missing;
   AddMissingNodes(row, RunningNodes(survey), &missing);
   if (!missing.empty() && static_cast<int>(missing.size()) == row.quorum.target_replicas_size()) {
-    return "quorumctl topic describe " + row.partition.topic;
+    return Suggest("topic describe", {row.partition.topic});
   }
-  return absl::StrCat("quorumctl quorum describe ", row.partition.ToString(), " --stale-ok");
+  return Suggest("quorum describe", {row.partition.ToString()}, {"--stale-ok"});
 }
 
 std::string NodesOfFinding(const Finding& finding) {
@@ -153,7 +154,7 @@ void CheckSnapshots(const Survey& survey, Findings* found) {
   for (const auto& [topic, partitions] : by_topic) {
     AddFinding(found, Severity::kCritical, "partitions",
                "no replica has the snapshot of " + PartitionsNamed(partitions))
-        .Advise(LostSnapshotAdvice(topic), absl::StrCat("quorumctl list ", topic, " -o json"),
+        .Advise(LostSnapshotAdvice(topic), Suggest("list", {topic}, {"-o", "json"}),
                 "Files of the data directory are lost")
         .partitions = partitions;
   }
@@ -183,7 +184,7 @@ void CheckPartitions(const Survey& survey, Findings* found) {
   if (Finding* f =
           add(RowState::kAlarm, Severity::kWarning, "retention or compaction is blocked in ")) {
     f->Advise("read the cause in the alarm line",
-              "quorumctl quorum describe " + f->partitions.front().ToString(),
+              Suggest("quorum describe", {f->partitions.front().ToString()}),
               "A log grows although its topic has a cleanup policy");
   }
   if (Finding* f = add(RowState::kRestoring, Severity::kWarning, "a restore is not finished in ")) {
@@ -222,7 +223,7 @@ void CheckReplication(const Survey& survey, Findings* found) {
   const NodeSpace space = SpaceOfNodes(survey);
   for (const std::string& topic : topics) {
     if (!FindLackOfSpace(space, copies[topic]).empty()) continue;
-    finding.Advise(advice, absl::StrCat("quorumctl topic alter ", topic, " --replicas=3"));
+    finding.Advise(advice, Suggest("topic alter", {topic}, {"--replicas=3"}));
     return;
   }
   finding.Advise("enlarge the disks first, because more replicas would not fit",
@@ -248,8 +249,8 @@ void CheckLogTimes(const Survey& survey, Findings* found) {
       .Advise(
           "a leader's clock was ahead, and a log's time is monotonic: fix the clock, then wait "
           "or migrate to a new topic",
-          absl::StrCat("quorumctl tail ", partitions.front().ToString(),
-                       " --last=1 --until-end -o json"),
+          Suggest("tail", {partitions.front().ToString()},
+                  {"--last=1", "--until-end", "-o", "json"}),
           "Records have times in the future");
   found->back().partitions = std::move(partitions);
 }
@@ -282,8 +283,8 @@ void CheckRacks(const Survey& survey, Findings* found) {
     const bool was_possible = SpreadOverRacks(voters, all, racks, spare).size() == voters.size();
     (possible ? fixable : was_possible ? drained : forced).partitions.push_back(row.partition);
     if (!possible || !fixable.command.empty()) continue;
-    fixable.command = absl::StrCat("quorumctl quorum alter ", row.partition.ToString(),
-                                   " --nodes=", absl::StrJoin(better, ","));
+    fixable.command = Suggest("quorum alter", {row.partition.ToString()},
+                              {"--nodes=" + absl::StrJoin(better, ",")});
   }
   fixable.advice = "reassign each partition across racks, as this command does for the first";
   forced.severity = Severity::kNote;

@@ -3,17 +3,24 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <filesystem>
 #include <optional>
 #include <string>
 #include <system_error>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/handshake.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cli/waiting.h"
+#include "client/quorumctl/consume/group_calls.h"
+#include "client/quorumctl/consume/group_lag.h"
+#include "client/quorumctl/consume/group_search.h"
+#include "client/quorumctl/diagnosis/checks.h"
 #include "client/quorumctl/diagnosis/doctor_report.h"
 #include "client/quorumctl/diagnosis/findings.h"
 #include "client/quorumctl/diagnosis/survey.h"
@@ -29,17 +36,23 @@ Examples:
   quorumctl doctor -o json | jq -r '.findings[].summary'
   quorumctl doctor --bundle=quorum-bundle.json
 
-The checks cover nodes, versions, clock skew, fsync latency, free space, links in both directions,
-racks, partitions and certificates. The command is read-only, and needs the observe role. If a
-problem may be transient, it rechecks after 3.5 s, to ignore leader elections. Behind mapped ports,
-list every node in --bootstrap.
+Checks:
+  - The checks cover nodes, versions, clock skew, fsync latency, free space, links in both
+    directions, racks, partitions and certificates.
+  - The command is read-only, and needs the observe role.
+  - If a problem may be transient, the command rechecks after 3.5 s, to ignore leader elections.
+  - Behind mapped ports, list every node in --bootstrap.
+  - For up to 3 s, the command looks for consumer groups that you may read, and notes gone
+    positions. quorumctl lag searches without that limit.
 
--o json prints verdict, findings, cluster and nodes. A bundle adds topics, quorums, flags, metrics
-and each node's last 200 warnings. It names hosts, paths and topics, but contains no record, key or
-bearer token.
+Output:
+  - -o json prints verdict, findings, cluster and nodes.
+  - A bundle adds topics, quorums, flags, metrics and each node's last 200 warnings. It names hosts,
+    paths and topics, but contains no record, key or bearer token.
 
-The exit code is 10 for a warning or worse, and otherwise 11 if a check was skipped. Notes, such as
-a replication factor below 3 or a full producer table, exit with 0.)";
+Exit codes:
+  - 10 for a warning or worse, and otherwise 11 if a check was skipped.
+  - 0 for notes, such as a replication factor below 3, a full producer table or a gone position.)";
 
 struct Doctor : Command {
   std::optional<std::string> bundle;
@@ -55,6 +68,7 @@ struct Doctor : Command {
 constexpr Duration kSettleTime = std::chrono::milliseconds(3500);
 // A handshake with a silent address takes seconds.
 constexpr size_t kExplainedNodesMax = 3;
+constexpr Duration kGroupSearchTime = std::chrono::seconds(3);
 
 // True if a finding may be the transient effect of a start, a stop or an election.
 bool MayBeTransient(const std::vector<Finding>& findings) {
@@ -85,6 +99,39 @@ void ExplainHandshakes(const Session& session, Survey* survey) {
     const auto fault = DiagnoseHandshake({node.address}, session.options.credentials.get());
     if (fault.has_value()) absl::StrAppend(&node.error->message, "; ", fault->cause);
   }
+}
+
+// A group's trouble is not the cluster's. So it is only a note, and a failed search is no finding.
+void NoteGonePositions(const Session& session, std::vector<Finding>* findings) {
+  GroupCalls calls(session.client, kGroupSearchTime, SystemClock().Now() + kGroupSearchTime);
+  FoundGroups found = FindGroups(calls);
+  MeasureGroups(calls, /*with_owners=*/false, &found.groups);
+  for (const GroupLag& lag : found.groups) {
+    std::vector<PartitionName> gone;
+    for (uint32_t index = 0; index < lag.input.partition_count(); ++index) {
+      if (lag.partitions[index].state() == LagState::kGone)
+        gone.push_back({lag.input.name(), index});
+    }
+    if (gone.empty()) continue;
+    Finding& note =
+        AddFinding(findings, Severity::kNote, "groups",
+                   absl::StrCat("the consumer group ", lag.group.name(),
+                                " is stuck, because its position is gone in ",
+                                Counted(gone.size(), "partition"), " of ", lag.input.name()));
+    note.Advise("see why, and store a new position",
+                Suggest("lag", {lag.input.name()}, {"--group=" + lag.group.name()}),
+                "A consumer group is stuck");
+    note.partitions = std::move(gone);
+  }
+}
+
+// The commands of JSON stay without the connection, because scripts add their own.
+std::vector<Finding> ForPasting(std::vector<Finding> findings, const Session& session) {
+  for (Finding& finding : findings) {
+    finding.advice = WithConnection(finding.advice, session.connection);
+    finding.command = WithConnection(finding.command, session.connection);
+  }
+  return findings;
 }
 
 std::optional<Error> WriteBundle(const std::string& path, const Survey& survey,
@@ -125,10 +172,11 @@ ExitCode Doctor::Run(Session& session) {
     return session.Fail(CallKind::kRead, "doctor", *survey.nodes[0].error, "quorumctl status");
   }
   ExplainHandshakes(session, &survey);
-  const std::vector<Finding> findings = Diagnose(survey);
-  session.streams.out << (session.json
-                              ? Line(DoctorJson(survey, findings, /*with_details=*/false))
-                              : DoctorText(survey, findings, session.streams.out_has_colour))
+  std::vector<Finding> findings = Diagnose(survey);
+  if (!survey.cluster_error.has_value()) NoteGonePositions(session, &findings);
+  session.streams.out << (session.json ? Line(DoctorJson(survey, findings, /*with_details=*/false))
+                                       : DoctorText(survey, ForPasting(findings, session),
+                                                    session.streams.out_has_colour))
                       << std::flush;
   if (!bundle.has_value()) return DoctorExitCode(findings);
   if (const auto error = WriteBundle(*bundle, survey, findings, session)) {

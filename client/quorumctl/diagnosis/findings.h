@@ -47,8 +47,9 @@ struct Finding {
   Finding& Advise(std::string new_advice, std::string new_command, std::string new_heading = "");
 };
 
-inline constexpr const char* kChecks[] = {"nodes", "versions", "clocks",     "syncs",       "room",
-                                          "links", "racks",    "partitions", "certificates"};
+inline constexpr const char* kChecks[] = {"nodes",        "versions", "clocks", "syncs",
+                                          "room",         "links",    "racks",  "partitions",
+                                          "certificates", "groups"};
 inline constexpr char kTroubleshootingPage[] = "docs/operations/troubleshooting.md";
 
 // The worst findings come first. A healthy cluster has none, or only notes. One survey is enough,

@@ -13,7 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/quorumctl/cli/file.h"
-#include "client/quorumctl/cli/roles.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/diagnosis/checks.h"
@@ -166,11 +166,12 @@ std::string AdviceForSnapshots(const RecoverPlan& command, const std::vector<Ins
   if (lacked > 0) {
     absl::StrAppend(&text, " (it lacks ", Counted(lacked, "partition"), ", which would be lost)");
   }
-  absl::StrAppend(&text, ": quorumctl recover plan ", ShellQuote(command.files[newest]));
+  std::vector<std::string> options;
   for (const Inspection& disk : disks) {
-    if (&disk != &disks[newest]) absl::StrAppend(&text, " --lost=", disk.key.directory.ToString());
+    if (&disk != &disks[newest]) options.push_back("--lost=" + disk.key.directory.ToString());
   }
-  return absl::StrCat(text, " --to=", ShellQuote(command.plan_file));
+  options.push_back("--to=" + command.plan_file);
+  return absl::StrCat(text, ": ", Suggest("recover plan", {command.files[newest]}, options));
 }
 
 ExitCode RecoverPlan::Run(Session& session) {

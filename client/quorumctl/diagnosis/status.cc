@@ -33,9 +33,11 @@ Examples:
   quorumctl status --watch
   quorumctl status --watch=10s -o json
 
-The first line counts the under-replicated partitions, and those of them that would lose their
-majority with one more node. Stop a node only when the second number is 0. A partition with a
-replication factor below 3 survives no stop, and counts only while a replica is missing.
+The first line:
+  - It counts the under-replicated partitions, and those of them that would lose their majority with
+    one more node. Stop a node only when the second number is 0.
+  - A partition with a replication factor below 3 survives no stop, and counts only while a replica
+    is missing.
 
 STATE:
   leaderless       no leader is known
@@ -56,8 +58,10 @@ A voter counts as live if its leader hears it, and it has none of these marks:
   loading          it is installing a snapshot
   refilling        it is being rebuilt
 
-START is the log start offset, and LAG the largest lag of a voter, in records. HIGH WATERMARK is "-"
-without a leader, and until a new leader commits its first record; no record is lost.)";
+Other columns:
+  - START is the log start offset, and LAG the largest lag of a voter, in records.
+  - HIGH WATERMARK is "-" without a leader, and until a new leader commits its first record. No
+    record is lost.)";
 
 struct StatusCommand : Command {
   // Empty: all topics, including the internal ones.

@@ -189,6 +189,8 @@ class ConsoleTest(QuorumctlCase):
         self.assertIn('"currentVoters"', get(url + "partition?partition=orders:0")[2])
         records = json.loads(get(url + "records?partition=orders:0&start=0&end=1")[2])
         self.assertTrue(records["denied"])
+        self.assertEqual(json.loads(get(url + "groups")[2])["value"],
+                         {"groups": [], "unsearched": []})
         console.terminate()
         self.assertEqual(console.wait(WAIT_SECONDS), -signal.SIGTERM)
 
@@ -262,6 +264,18 @@ class ConsoleTest(QuorumctlCase):
                             name="billing", address="worker:80")
         self.addCleanup(member.close)
         self.see("#owners", f"^Owners of orders billing .* {re.escape(MARKUP)} worker:80 0–3 ")
+
+    def test_07_the_groups_on_request(self) -> None:
+        self.see("#groups", "^Consumer groups Find groups$")
+        self.insist("topic create mails --partitions=2")
+        self.insist("consume mails --group=mailer --create --until-end -- true")
+        self.ctl('put mailer:1 mails {"offset":"5000"}')
+        member = self.spawn("consume mails --group=mailer --member=worker -- true")
+        self.addCleanup(member.kill)
+        wait_until("the member owns all", lambda: self.ctl(
+            "lag mails --group=mailer", 10).stdout.count("worker") == 2)
+        self.page.run("document.querySelector('#find-groups').click()")
+        self.see("#groups", "Search again .* mailer mails gone 1 0 – worker 0–1$")
 
     def test_08_a_slow_disk_and_a_certificate_that_ends_tomorrow(self) -> None:
         due = self.cluster.authority.issue_node(3, (-5 * DAY, DAY))

@@ -126,6 +126,24 @@
  * @property {boolean} disconnected
  * @property {boolean} leaving
  *
+ * @typedef {object} Groups One search for consumer groups.
+ * @property {GroupLag[]} groups
+ * @property {string[]} unsearched The topics that may be groups, but have not answered.
+ *
+ * @typedef {object} GroupLag As in `quorumctl lag -o json`.
+ * @property {string} group
+ * @property {string} topic
+ * @property {PartitionLag[]} partitions
+ * @property {boolean} ownersKnown
+ *
+ * @typedef {object} PartitionLag
+ * @property {number} partition
+ * @property {string} state
+ * @property {string} [behind]
+ * @property {string} [ageMs]
+ * @property {string} [reason] Why the state is gone or unknown.
+ * @property {string} [owner]
+ *
  * @typedef {{topic: string, index: number}} PartitionName
  */
 
@@ -168,3 +186,6 @@ export const askRecords = (partition, start, end) =>
 
 /** @type {(topic: string, group: string) => Promise<Answer<Owners>>} */
 export const askOwners = (topic, group) => ask('owners', { topic, group });
+
+/** @type {() => Promise<Answer<Groups>>} */
+export const askGroups = () => ask('groups', {});

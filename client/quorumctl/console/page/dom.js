@@ -111,7 +111,7 @@ export function table(titles, rows) {
 
 let connection = '';
 
-/** @param {string} options Each command of quorumctl ends with these. */
+/** @param {string} options Each command of quorumctl gets these. */
 export function setConnection(options) {
   connection = options;
 }
@@ -119,8 +119,15 @@ export function setConnection(options) {
 /** @param {string} words Of a command. It gets a button that copies it. */
 export function command(words) {
   const options = words.startsWith('quorumctl ') ? connection : '';
-  const text = words + options;
+  // Words after `--` are no options.
+  const [, before, names] = words.match(/^(.*?)( -- .*|)$/s) ?? ['', words, ''];
+  const text = before + options + names;
   return make('div.command', {},
-    make('code', { title: text }, words, options && make('span.options', {}, options)),
+    make('code', { title: text }, before, options && make('span.options', {}, options), names),
     make('button', { 'type': 'button', 'data-copy': text, 'aria-label': `Copy ${text}` }, 'Copy'));
 }
+
+/** @type {(verb: string, name: string, options?: string) => Element} Options follow a blank. */
+export const commandOn = (verb, name, options = '') =>
+  command(name.startsWith('-')
+    ? `quorumctl ${verb}${options} -- ${name}` : `quorumctl ${verb} ${name}${options}`);

@@ -5,6 +5,7 @@ import { askOwners, askPartition, askRecords, askState } from './api.js';
 import { showCharts } from './charts.js';
 import { fill, make, part, setConnection } from './dom.js';
 import { clock, counted } from './format.js';
+import { findGroups, showGroups } from './groups.js';
 import { History } from './history.js';
 import { showKeys } from './keys.js';
 import { drawMap, markChosen, showMap } from './map.js';
@@ -151,6 +152,8 @@ async function press(button) {
     button.ariaPressed = `${Poller.paused}`;
     resume();
     showAge();
+  } else if (button.id === 'find-groups') {
+    await findGroups();
   } else if (group !== undefined) {
     chosen.group = group;
     ownersPoller.run();
@@ -171,4 +174,5 @@ prefersDark.addEventListener('change', () => setTheme(prefersDark.matches));
 setTheme(prefersDark.matches);
 setInterval(showAge, 1000);
 showAge();
+showGroups();
 pollers[0].run();

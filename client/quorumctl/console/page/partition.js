@@ -1,6 +1,6 @@
 // The chosen partition: its offsets, its image, and its voters with their lag.
 
-import { badge, command, empty, fact, fill, heading, make, nodeDot, part, table } from './dom.js';
+import { badge, commandOn, empty, fact, fill, heading, make, nodeDot, part, table } from './dom.js';
 import { STATES, UNKNOWN, bytes, duration, enumWords, storedSize, whole } from './format.js';
 
 /** @import { Answer, Partition, Quorum, Replica } from './api.js' */
@@ -59,9 +59,9 @@ function bodyOf(name, { state, quorum }) {
       fact('Snapshot', replicas.length > 0 ? imageOf(quorum) : UNKNOWN)),
     replicas.length > 0 && table(['Node', 'Role', 'State', '#Log end', '#Lag', '#Last fetch'],
       replicas.map((replica) => rowOf(replica, quorum))),
-    state !== 'well' && command(replicas.length > 0
-      ? `quorumctl quorum describe ${name}${leaderless ? ' --stale-ok' : ''}`
-      : `quorumctl topic describe ${name.split(':')[0]}`),
+    state !== 'well' && (replicas.length > 0
+      ? commandOn('quorum describe', name, leaderless ? ' --stale-ok' : '')
+      : commandOn('topic describe', name.split(':')[0])),
   ];
 }
 

@@ -1,6 +1,6 @@
 // The newest records of the chosen partition.
 
-import { command, empty, fill, heading, make, part } from './dom.js';
+import { commandOn, empty, fill, heading, make, part } from './dom.js';
 import { bytes, timestamp, whole } from './format.js';
 
 /** @import { Answer, Bytes, LogRecord, Quorum } from './api.js' */
@@ -77,5 +77,5 @@ export function showRecords(name, answer) {
   fill(part('#records'), heading('Newest records'), items.length > 0
     ? make('ol', { 'tabindex': 0, 'aria-label': 'Records, the newest first' }, items)
     : [empty(answer.error ?? `No record is among the last ${OFFSETS_READ} offsets of the log.`),
-      command(`quorumctl tail ${name} --last=10 --until-end`)]);
+      commandOn('tail', name, ' --last=10 --until-end')]);
 }
