@@ -329,8 +329,8 @@ class Client:
         `lead.timeout.ms` of the group; after that, their batches are repeated. A handler that runs
         longer causes one warning, and a blocked member logs one about every 10 s.
 
-        Besides its running batch, each partition buffers up to 1 MiB, and two messages of about
-        1 MiB each. Each buffered record also takes about 300 bytes for its objects.
+        Besides its running batch, each partition buffers up to about 3 MiB of records. Each of them
+        also takes about 300 bytes for its objects.
 
         Args:
             topic: With cleanup.policy=compact, it needs history.ms. Each write is then a record,

@@ -95,6 +95,65 @@ class LeadTest(WithCluster):
         stops[1].set()
         second.result(WAIT)
 
+    def test_an_owner_sees_no_conflict_in_a_busy_partition_and_through_an_election(self) -> None:
+        def count(shard: quorum.Shard, key: str) -> None:
+            while shard.active:
+                old = shard.table.get(key)
+                try:
+                    shard.compare_and_set(key, old, str(int(old or 0) + 1))
+                except quorum.ConflictError as error:
+                    conflicts.append(error)
+                counted.append(key)
+
+        def own(shard: quorum.Shard) -> None:
+            other = pool.submit(count, shard, "b")
+            count(shard, "a")
+            other.result(WAIT)
+
+        def write() -> None:
+            producer = self.client.producer()
+            while not stop.is_set():
+                producer.append(self.topic, "x", key="busy")
+
+        def go_on() -> None:
+            enough = len(counted) + 40
+            until("the owner counts", lambda: len(counted) > enough or leading.done())
+
+        config = {"cleanup.policy": "compact", "history.ms": 86_400_000, "lead.timeout.ms": 60_000}
+        self.client.create_topic(self.topic, config=config)
+        pool, stop = self.enterContext(ThreadPoolExecutor(4)), threading.Event()
+        conflicts, counted = [], []
+        self.addCleanup(stop.set)
+        writing = pool.submit(write)
+        leading = pool.submit(self.client.lead, self.topic, own, stop=stop)
+        go_on()
+        CLUSTER.kill(CLUSTER.leader(self.topic, 0)[0])
+        go_on()
+        stop.set()
+        self.assertEqual((leading.result(WAIT), writing.result(WAIT), conflicts), (None, None, []))
+        log = list(self.client.tail(self.topic, 0, follow=False))
+        for key in (b"a", b"b"):
+            values = [int(record.value) for record in log if record.key == key]
+            self.assertEqual(values, list(range(1, len(values) + 1)))
+
+    def test_an_owner_erases_no_write_and_cannot_write_once_it_is_replaced(self) -> None:
+        async def own(shard: quorum.aio.Shard) -> None:
+            await kv.put("k", "api")
+            with self.assertRaises(quorum.ConflictError):
+                await shard.compare_and_set("k", None, "owner")
+            await shard.compare_and_set("k", shard.table["k"], "api+owner")
+            # A producer with the name of the group fences the owner, as a successor's grant does.
+            await client.producer("lead").init(self.topic, 0)
+            try:
+                await shard.compare_and_set("k", "api+owner", "stale")
+            except (quorum.FencedError, asyncio.CancelledError):
+                raise LookupError("fenced") from None
+
+        self.client.create_topic(self.topic, config={"cleanup.policy": "compact"})
+        kv = (client := quorum.aio.Client(self.client._core)).kv(self.topic)
+        self.assertRaises(LookupError, self.client._thread.run, client.lead(self.topic, own))
+        self.assertEqual(self.values(), [b"api", b"api+owner"])
+
     def test_tail_many_reads_each_partition_and_names_one_that_fails(self) -> None:
         self.client.create_topic(self.topic, 3)
         producer = self.client.producer()

@@ -287,7 +287,7 @@ class FailureTest(Scripted):
         self.lead(lambda shard: [self.shards.put(shard), go.wait()], **options, **self.options)
         self.own(talk := self.admit(), 0, 9)
         (member,) = self.client._core._readers
-        member._group_timeout = 0.01
+        member.group_timeout = 0.01
         with self.assertLogs("quorum_client", "ERROR"):
             talk.say(revoke=held((0, 9)))
             self.assertIsInstance(self.errors.get(timeout=WAIT)[1], TimeoutError)
