@@ -16,6 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/consume.h"
 #include "client/internal/consumer_group.h"
+#include "client/quorumctl/cli/arguments.h"
 #include "client/quorumctl/cli/stop_signals.h"
 #include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/consume/batch_command.h"
@@ -52,6 +53,8 @@ Batches:
     the same time, and batches beyond --parallel wait in their order.
   - Batches begin with one record, and double while they take less than a third of --kill-after and
     of the group's lead.timeout.ms.
+  - --store-interval is faster, because no batch waits for its position's commit. A crash then
+    repeats the batches of one interval, and one more. A stop or a move still repeats nothing.
 
 Input:
   - --from and --since apply only to a partition without a stored position.
@@ -118,6 +121,10 @@ struct ConsumeCommand : RecordReadCommand {
         .Time("--kill-after", &job.kill_after,
               "The time from a move, a stop or the command's exit to SIGKILL")
         .Default("5s");
+    Option& interval = options.Value("--store-interval", &consume.store_interval,
+                                     ParseTimeoutOrZero, "0 or a time of 1ms to 24h, such as 1s",
+                                     "Store positions this often; default: after each batch");
+    interval.type = "DURATION";
     DeclareMember(options, &consume.member);
     DeclareFormat(options);
   }

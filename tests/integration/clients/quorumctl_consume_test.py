@@ -139,6 +139,16 @@ class ConsumeTest(ConsumeCase):
         self.assertEqual((self.values(), self.said()), (["1"], ""))
         self.assertEqual(self.drain(), ["2"])
 
+    def test_a_store_interval_saves_writes_and_repeats_nothing(self):
+        self.create()
+        self.append([*numbers(1, 20), "poison", "21"])
+        self.assertEqual(self.drain("--batch=1 --store-interval=24h", PICKY, 3), numbers(1, 20))
+        # The start, the position at the failure, and one more if an interval has just ended.
+        self.assertLessEqual(len(self.ctl(f"read {self.group}:0").stdout.splitlines()), 3)
+        self.paste(self.advice())
+        self.assertEqual(self.drain("--store-interval=24h"), ["21"])
+        self.assertEqual(self.drain("--store-interval=0"), [])
+
     def test_a_killed_command_stores_nothing(self):
         self.create()
         self.append(["1"])
