@@ -6,11 +6,11 @@ The cases of a class share one cluster, and run in the order of their numbers.
 """
 
 import os
-import random
 import shutil
 
 import case_report
 from local_cluster import WAIT_SECONDS, wait_until
+from noise import noise
 from operator_case import (
     LOW_WATER_MIB,
     MIB,
@@ -19,7 +19,7 @@ from operator_case import (
     leave_free,
 )
 
-FILLER = random.randbytes(MIB // 8).hex()
+FILLER = noise(MIB // 4)
 
 
 class SpaceCase(OperatorCase):
@@ -169,7 +169,7 @@ class CompactedCopyTest(SpaceCase):
     nodes = 2
 
     def test_a_copy_needs_space_for_its_compaction_too(self) -> None:
-        lines = "".join(f"{number}={FILLER}\n" for number in range(48))
+        lines = "".join(f"{number}={noise(MIB // 4)}\n" for number in range(48))
         for topic, policy, node in (("users", "compact", 1), ("clicks", "none", 1),
                                     ("probe", "none", 2)):
             self.ctl(f"topic create {topic} --replicas=1 --config=cleanup.policy={policy}")

@@ -14,6 +14,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "tests/integration/harness/cluster.h"
+#include "tests/integration/harness/noise.h"
 
 namespace quorum::integration {
 namespace {
@@ -39,7 +40,8 @@ class HealthTest : public testing::Test {
 
   // Appends large records, which RocksDB stores in blob files.
   void Append() {
-    const std::vector<std::string> values(10, std::string(10'000, 'x'));
+    std::vector<std::string> values(10);
+    for (std::string& value : values) value = Noise(10'000);
     for (int i = 0; i < 20; ++i) {
       v1::AppendResponse response;
       const grpc::Status status = Call(*cluster_.stubs(1).log, &v1::LogService::Stub::Append,

@@ -11,6 +11,7 @@ import subprocess
 import case_report
 from local_cluster import LocalCluster, wait_until
 from lost_files_case import WAL, LostFilesCase
+from noise import noise
 from operator_case import SMALL_NODES
 from quorumctl_case import QUORUMD
 
@@ -234,7 +235,7 @@ class OnlyNodeTest(EveryKind, LostFilesCase):
                  "--config=retention.bytes=1000000")
         wals = set()
         while len(wals) < 10:
-            self.ctl("append events:0 --batch=1", stdin=("x" * 500_000 + "\n") * 20)
+            self.ctl("append events:0 --batch=1", stdin=f"{noise(500_000)}\n" * 20)
             self.put("large", secrets.token_hex(50_000))
             wals.update(self.find(1, WAL))
         self.assertEqual(self.cluster.lost_file_reports(1), [])

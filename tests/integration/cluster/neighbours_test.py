@@ -55,7 +55,7 @@ class NeighboursTest(QuorumctlCase):
         from quorum.v1 import log_pb2
 
         request = log_pb2.AppendRequest(topic=topic, partition=partition,
-                                        records=[{"value": bytes(size)}])
+                                        records=[{"value": os.urandom(size)}])
         self.log.Append(request, timeout=WAIT_SECONDS)
 
     def test_a_small_append_does_not_wait_for_copies(self):

@@ -19,6 +19,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "tests/integration/harness/cluster.h"
+#include "tests/integration/harness/noise.h"
 #include "tests/integration/log/memory_group.h"
 
 namespace quorum::integration {
@@ -49,7 +50,7 @@ class Flood {
   Flood(const std::string& address, int calls) {
     grpc::ByteBuffer request;
     bool own = false;
-    const v1::AppendRequest message = AppendOf(kTopic, 0, {std::string(kRecordBytes, 'x')});
+    const v1::AppendRequest message = AppendOf(kTopic, 0, {Noise(kRecordBytes)});
     EXPECT_TRUE(
         grpc::SerializationTraits<v1::AppendRequest>::Serialize(message, &request, &own).ok());
     for (int i = 0; i < kChannels; ++i) {

@@ -22,6 +22,7 @@
 #include "service/base/format_level.h"
 #include "tests/integration/harness/await.h"
 #include "tests/integration/harness/cluster.h"
+#include "tests/integration/harness/noise.h"
 #include "tests/integration/harness/process.h"
 #include "tests/integration/harness/stubs.h"
 
@@ -97,9 +98,12 @@ class SnapshotsTest : public testing::Test {
     return Ask(log(), &Log::Append, request).base_offset();
   }
 
-  // Gives each of `keys` keys a value of 20,000 bytes.
+  // Gives each of `keys` keys a value of 20,000 bytes. It does not compress, so FlipBit finds the
+  // run of letters at its end.
   void Fill(int keys, char letter) {
-    for (int key = 0; key < keys; ++key) Put(absl::StrCat(key), std::string(20'000, letter));
+    for (int key = 0; key < keys; ++key) {
+      Put(absl::StrCat(key), Noise(19'900) + std::string(100, letter));
+    }
   }
 
   Reading ReadAt(int32_t id) {
