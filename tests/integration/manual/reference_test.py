@@ -1,4 +1,5 @@
-"""Compares the tables of flags and topic settings in docs/reference.md with the programs.
+"""Compares the tables of flags and topic settings in docs/reference.md, and the table of limits in
+docs/operations/sizing.md, with the programs.
 
 usage: reference_test.py QUORUMD QUORUMCTL
 """
@@ -10,10 +11,12 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from pathlib import Path
 
 import case_report
 import generated_stubs
 import tables
+from local_cluster import LocalCluster
 
 QUORUMD, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:3])
 UNITS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000,
@@ -88,6 +91,18 @@ class TopicSettingsTest(unittest.TestCase):
         for number, policy in enumerate(policies):
             self.assertEqual(self.settings_of_new(f"given{number}", defaults | policy),
                              self.settings_of_new(f"omitted{number}", policy))
+
+
+class LimitsTest(unittest.TestCase):
+    def test_each_cause_of_throttling_has_one_row(self) -> None:
+        page = Path(generated_stubs.ROOT, "docs/operations/sizing.md").read_text(encoding="utf-8")
+        section = page.partition("# Which limit refuses a call\n")[2].partition("\n#")[0]
+        documented = re.findall(r"`(\w+)`", "".join(re.findall(r"(?m)^\|(.*?)\|", section)))
+        with tempfile.TemporaryDirectory() as folder, LocalCluster(QUORUMD, folder, 1) as cluster:
+            cluster.start_node(1)
+            metrics = cluster.await_page(1, "metrics", text="quorum_throttled_total{")
+        self.assertCountEqual(documented,
+                              re.findall(r'quorum_throttled_total\{cause="(.*?)"\}', metrics))
 
 
 if __name__ == "__main__":
