@@ -1,10 +1,13 @@
-"""Tests the library in client/java: the commands and programs of its page, and the rotation of
-credentials. The stage java-client runs its unit tests, and tests/faults has the cases with faults.
+"""Tests the library in client/java: the commands and programs of its page, its examples, the
+advice and warnings of its consumers, and the rotation of credentials.
 
-usage: java_client_test.py QUORUMD
+The stage java-client runs its unit tests, and tests/faults has the cases with faults.
+
+usage: java_client_test.py QUORUMD, which must lie in Bazel's tree beside quorumctl
 """
 
 import contextlib
+import json
 import os
 import pathlib
 import re
@@ -26,6 +29,7 @@ from builds import JVM_FLAGS  # noqa: E402
 from drivers import Driver  # noqa: E402
 
 QUORUMD = os.path.abspath(sys.argv[1])
+QUORUMCTL = pathlib.Path(QUORUMD).parents[2] / "client/quorumctl/quorumctl"
 ROOT = pathlib.Path(generated_stubs.ROOT)
 PAGE = (ROOT / "docs/clients/java.md").read_text()
 PROTOBUF_4 = "4.36.2"
@@ -74,6 +78,18 @@ class Case(unittest.TestCase):
     def start(self, *words):
         return self.enterContext(contextlib.closing(Driver(list(map(str, words)), "java", "java")))
 
+    def start_cluster(self, nodes=1):
+        self.cluster = self.enterContext(
+            LocalCluster(QUORUMD, self.folder, nodes=nodes, quorumctl=QUORUMCTL))
+        self.cluster.start()
+        return self.cluster
+
+    def compile(self, source):
+        """Returns the words that start the program."""
+        library = run("tools/install/java_client.sh").strip()
+        run(f"javac -proc:none -Xlint:all -Werror -cp '{library}' -d {self.folder} {source}")
+        return ["java", *JVM_FLAGS, "-cp", f"{self.folder}:{library}", pathlib.Path(source).stem]
+
     def wait(self, driver, what, condition):
         def holds():
             self.assertIsNone(driver.process.poll(), driver.report())
@@ -95,11 +111,10 @@ class PageTest(Case):
 
     def setUp(self):
         super().setUp()
-        cluster = self.enterContext(LocalCluster(QUORUMD, self.folder, nodes=1))
-        cluster.start()
+        cluster = self.start_cluster()
         self.project = self.folder / "project"
         (self.project / "src/main/java").mkdir(parents=True)
-        for name in ("Cleanup", "Controller", "Mailer", "Orders", "Past", "Visits"):
+        for name in ("Controller", "Mailer", "Orders", "Past", "Tenants", "Visits"):
             source = block("java", f"class {name}").replace("127.0.0.1:7101", cluster.addresses[1])
             (self.project / f"src/main/java/{name}.java").write_text(source)
         local = self.local_repository_without_quorum()
@@ -137,9 +152,13 @@ class PageTest(Case):
         self.assertCountEqual(controller.lines, [f"owner {owner} of partition {p}" for p in "01"])
         self.assertNotIn("Exception", controller.errors())
         if owner == 1:
-            job = self.start("env", f"--chdir={self.project}", "bash", "-c",
-                             java.replace("Controller", "Cleanup"))
-            self.wait(job, "it repeats", lambda: job.lines[:2] == ["cleaning"] * 2)
+            plane = self.start("env", f"--chdir={self.project}", "bash", "-c",
+                               java.replace("Controller", "Tenants"))
+            self.wait(plane, "it reconciles", lambda: len(plane.lines) > 1)
+            self.cluster.ctl("put tenants acme/db1 deleting")
+            self.wait(plane, "it deletes", lambda: len(plane.lines) > 3)
+            changes = ("wanted small", "ready small", "deleting", "deleted")
+            self.assertEqual(plane.lines, [f"acme/db1: {change}" for change in changes])
 
     def test_package_with_protobuf_3_and_4(self):
         run(command("pack-java"), clone=str(ROOT), **self.environment)
@@ -166,11 +185,8 @@ class ConsumerExampleTest(Case):
     def test_billing_resumes_after_sigterm(self):
         from quorum.v1 import log_pb2, log_pb2_grpc
 
-        library = run("tools/install/java_client.sh").strip()
-        run(f"javac -proc:none -Xlint:all -Werror -cp '{library}' -d {self.folder} "
-            "client/examples/java/consumer/Billing.java")
-        cluster = self.enterContext(LocalCluster(QUORUMD, self.folder, nodes=1))
-        cluster.start()
+        java = self.compile("client/examples/java/consumer/Billing.java")
+        cluster = self.start_cluster()
         cluster.create_topic("orders", replicas=1)
         cluster.create_topic("billing", replicas=1,
                              config={"cleanup.policy": "compact", "lead.timeout.ms": "120000"})
@@ -178,12 +194,198 @@ class ConsumerExampleTest(Case):
         for order in ("tea", "cake"):
             log.Append(log_pb2.AppendRequest(topic="orders", partition=0,
                                              text_records=[{"value": order}]), timeout=WAIT_SECONDS)
-            member = self.start("java", *JVM_FLAGS, "-cp", f"{self.folder}:{library}", "Billing",
-                                cluster.addresses[1])
+            member = self.start(*java, cluster.addresses[1])
             self.wait(member, "it charges", lambda member=member: member.lines)
             member.process.terminate()
             member.wait()
             self.assertEqual(member.lines, [f"charged {order}"])
+
+    def test_pipeline_resumes_and_passes_no_refused_result(self):
+        java = self.compile("client/examples/java/consumer/Pipeline.java")
+        cluster = self.start_cluster()
+        cluster.ctl("topic create in")
+        # A compacted topic refuses a record without a key.
+        cluster.ctl("topic create out --config=cleanup.policy=compact --config=lead.timeout.ms=2m")
+
+        def results():
+            lines = cluster.ctl("tail out:0 --from=earliest --until-end -o raw").splitlines()
+            return [line for line in lines if not line.startswith("{")]
+
+        cluster.ctl("append in:0 --key=k a b")
+        first = self.start(*java, cluster.addresses[1], "in", "out")
+        self.wait(first, "it copies", lambda: len(results()) == 2)
+        first.kill()
+        cluster.ctl("append in:0 --key=k c")
+        second = self.start(*java, cluster.addresses[1], "in", "out")
+        self.wait(second, "it resumes", lambda: len(results()) > 2)
+        cluster.ctl("append in:0 keyless")
+        cluster.ctl("append in:0 --key=k d")
+        self.wait(second, "it retries", lambda: "out:0 in 800 ms" in second.errors())
+        self.assertEqual(results(), ["A", "B", "C"])
+
+
+class ConsumerTest(Case):
+    """The advice of a consumer, which bash runs as it is printed, and its warnings."""
+
+    def open(self, nodes=1, flags=()):
+        java, *words = self.compile("tests/integration/clients/ConsumerRuns.java")
+        self.ctl = self.start_cluster(nodes).ctl
+        self.driver = self.start(java, *flags, *words, ",".join(self.cluster.addresses.values()))
+
+    def create(self, topic, settings=""):
+        self.ctl(f"topic create {topic} {settings}")
+        self.ctl(f"topic create {topic}-group --config=cleanup.policy=compact")
+
+    def consume(self, topic, group=None):
+        """Returns the values that a run to the end has handled, and its error."""
+        return json.loads(self.driver.ask(f"run {topic} {group or topic + '-group'}")[5:])
+
+    def paste(self, error):
+        function = f'quorumctl() {{ {QUORUMCTL} --bootstrap={self.cluster.addresses[1]} "$@"; }}'
+        words = ["bash", "-c", f"{function}; {error.split('run: ', 1)[1]}"]
+        return subprocess.run(words, capture_output=True, check=False).returncode
+
+    def repair(self, topic, purpose, values, group=None):
+        """The command leads to these values, and changes nothing if it runs twice or late."""
+        handled, error = self.consume(topic, group)
+        self.assertEqual(handled, [])
+        self.assertIn(purpose + ", run: quorumctl put ", error)
+        self.assertEqual(self.paste(error), 0, error)
+        self.assertNotEqual(self.paste(error), 0, error)
+        self.assertEqual(self.consume(topic, group), [values, ""])
+        self.assertNotEqual(self.paste(error), 0, error)
+
+    def restore(self, topic):
+        """Returns the new id."""
+        restored = self.ctl(f"restore {topic} --from={self.folder}/backup --replace -o json")
+        return json.loads(restored)["topicId"]
+
+    def trim_all(self, topic):
+        from quorum.v1 import admin_pb2, admin_pb2_grpc
+
+        end = self.offsets(topic).latest_offset
+        with self.cluster.channel(1) as channel:
+            admin_pb2_grpc.AdminServiceStub(channel).TrimTopic(admin_pb2.TrimTopicRequest(topics=[
+                {"topic": topic, "partitions": [{"partition": 0, "before_offset": end}]},
+            ]), timeout=WAIT_SECONDS)
+
+    def offsets(self, topic):
+        from quorum.v1 import log_pb2, log_pb2_grpc
+
+        with self.cluster.channel(1) as channel:
+            return log_pb2_grpc.LogServiceStub(channel).ListOffsets(log_pb2.ListOffsetsRequest(
+                topics=[{"topic": topic}]), timeout=WAIT_SECONDS).topics[0].partitions[0]
+
+    def test_advice_for_odd_names_and_values(self):
+        self.open()
+        self.cluster.create_topic("-in", partitions=2, replicas=1,
+                                  config={"cleanup.policy": "compact"})
+        self.cluster.create_topic("-small", replicas=1, config={"cleanup.policy": "compact"})
+        for group, verb in ("-new", "alter"), ("-new", "create"), ("-small", "alter"):
+            error = self.consume("-in", group)[1]
+            self.assertIn(f"run: quorumctl topic {verb} ", error)
+            self.assertEqual(self.paste(error), 0, error)
+            if verb == "create":
+                self.assertEqual(self.consume("-in", group), [[], ""])
+        self.assertEqual(self.paste("run: quorumctl append --key=k -- -in:0 bad good"), 0)
+        self.repair("-in", "to skip the record", ["good"], "-small")
+        for value in r"""'it'\''s $HOME `id` \'""", r"$'\xff\t\n\'a\\ run: '":
+            self.assertEqual(self.paste(f"run: quorumctl put -- -new:0 -in {value}"), 0)
+            error = self.consume("-in", "-new")[1]
+            self.assertEqual(self.paste(error), 0, error)
+            self.repair("-in", "to skip the record", ["good"], "-new")
+
+    def test_advice_for_trimmed_and_restored_input(self):
+        self.open()
+        self.create("in", "--config=cleanup.policy=delete")
+        self.ctl("append in:0 a")
+        self.assertEqual(self.consume("in"), [["a"], ""])
+        early = json.loads(self.ctl("get in-group:0 in"))
+        self.ctl("append in:0 expired")
+        self.trim_all("in")
+        self.ctl("append in:0 b c")
+        self.repair("in", "to continue at the first retained record", ["b", "c"])
+
+        self.ctl(f"backup in --to={self.folder}/backup")
+        self.ctl("append in:0 lost")
+        self.assertEqual(self.consume("in"), [["lost"], ""])
+        ahead = json.loads(self.ctl("get in-group:0 in"))
+        topic_id = self.restore("in")
+        self.ctl("append in:0 d")
+        self.repair("in", 'over a restore"); otherwise, to start at the first retained record, '
+                    "which repeats every record", ["b", "c", "d"])
+        for position, purpose, values in (
+                (early, "to continue at the first retained record", ["b", "c", "d"]),
+                (ahead, "to continue at the restored end", ["d"])):
+            carried = json.dumps(position | {"topicId": topic_id}, separators=",:")
+            self.ctl(f"put in-group:0 in {carried}")
+            self.repair("in", purpose, values)
+
+    def test_compaction_overtakes_old_group_and_new_one_starts_behind_it(self):
+        self.open()
+        self.create("in", "--keys --config=history.ms=1d")
+        self.ctl("put in k old")
+        self.assertEqual(self.consume("in"), [["old"], ""])
+        self.ctl("put in k compacted")
+        # A restore puts all changes into the snapshot.
+        self.ctl(f"backup in --to={self.folder}/backup")
+        position = json.loads(self.ctl("get in-group:0 in")) | {"topicId": self.restore("in")}
+        self.ctl(f"put in-group:0 in {json.dumps(position, separators=',:')}")
+        self.ctl("put in k new")
+        self.ctl("delete in k")
+        self.repair("in", "to continue at the first retained record", ["new", "deleted"])
+        self.assertNotIn("a snapshot has replaced", self.driver.errors())
+        self.ctl("topic create fresh --config=cleanup.policy=compact")
+        self.assertEqual(self.consume("in", "fresh"), [["new", "deleted"], ""])
+        self.wait(self.driver, "it logs", lambda: "a snapshot has replaced" in self.driver.errors())
+
+    def warned(self, pattern):
+        self.wait(self.driver, pattern, lambda: re.search(pattern, self.driver.errors()))
+
+    def test_blocked_members_and_overdue_batch_warn(self):
+        self.open(nodes=3)
+        self.create("idle")
+        self.ctl("topic create slow")
+        self.ctl("topic create late --config=cleanup.policy=compact --config=lead.timeout.ms=10s")
+        self.ctl("append slow:0 hang")
+        self.driver.ask("follow idle idle-group")
+        self.driver.ask("follow slow late")
+        self.warned("WARNING: consume slow:0 in group late: .* still running")
+        self.assertNotIn("blocked", self.driver.errors())
+
+        # Each partition of these topics has one replica, on another node.
+        self.ctl("topic create in --partitions=3 --replicas=1")
+        self.ctl("topic create owned --partitions=3 --replicas=1")
+        self.ctl("topic create group --partitions=3 --config=cleanup.policy=compact")
+        for partition in range(3):
+            self.ctl(f"append in:{partition} {partition}")
+        homes = {topic: [self.cluster.leader(topic, index)[0] for index in range(3)]
+                 for topic in ("in", "owned")}
+        victim = homes["owned"][1]
+        self.cluster.kill(victim)
+        down = homes["in"].index(victim)
+        self.driver.ask("lead owned")
+        handled, error = self.consume("in", "group")
+        self.assertCountEqual(handled, {"0", "1", "2"} - {str(down)})
+        self.assertIn(f"consume in:{down} in group group", error)
+        self.warned(f"WARNING: the member of group is blocked on in:{down}: no leader")
+        self.warned("WARNING: the member of owned is blocked on owned:1: ")
+        for node in self.cluster.healthy():
+            self.cluster.kill(node)
+        self.warned("WARNING: the member of idle-group is blocked on idle-group:0.*UNAVAILABLE")
+
+    def test_backlog_of_many_partitions_fits_small_heap(self):
+        from quorum.v1 import log_pb2, log_pb2_grpc
+
+        self.open(flags=["-Xmx128m", "-XX:+ExitOnOutOfMemoryError"])
+        self.ctl("topic create in --partitions=48")
+        self.ctl("topic create group --partitions=48 --config=cleanup.policy=compact")
+        log = log_pb2_grpc.LogServiceStub(self.enterContext(self.cluster.channel(1)))
+        for partition in [*range(48)] * 8:
+            records = [{"value": "nap".ljust(50_000)}] * 9
+            log.Append(log_pb2.AppendRequest(topic="in", partition=partition, text_records=records),
+                       timeout=WAIT_SECONDS)
+        self.assertEqual(self.consume("in", "group"), [["nap"] * (48 * 8 * 9), ""])
 
 
 class RotationTest(Case):
@@ -191,10 +393,7 @@ class RotationTest(Case):
 
     def setUp(self):
         super().setUp()
-        library = run("tools/install/java_client.sh").strip()
-        run(f"javac -proc:none -Xlint:all -Werror -cp '{library}' -d {self.folder} "
-            "tests/integration/clients/RotatingMember.java")
-        self.java = ["java", *JVM_FLAGS, "-cp", f"{self.folder}:{library}", "RotatingMember"]
+        self.java = self.compile("tests/integration/clients/RotatingMember.java")
         self.cluster = self.enterContext(SecureCluster(
             QUORUMD, str(self.folder), nodes=1, admins=["cn:admin", "cn:shop", "jwt:shop"]))
         self.cluster.start()
