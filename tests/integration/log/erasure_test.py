@@ -2,11 +2,9 @@
 
 usage: erasure_test.py QUORUMD QUORUMCTL
 
-Batches and images are stored without compression. The values are random all the same, and the test
-finds each one in the files before it deletes it.
+The search also looks inside compressed batches, and finds each value before the test deletes it.
 """
 
-import contextlib
 import os
 import pathlib
 import secrets
@@ -17,9 +15,12 @@ import unittest
 
 import case_report
 from local_cluster import LocalCluster, wait_until
+from stored_frames import COMPRESSED, await_forms, files_of, forms_of
 
 QUORUMD, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:3])
 LAG = "max.compaction.lag.ms=2000"
+# It makes a batch worth compressing, which hides the value from a search of the bare files.
+PADDING = secrets.token_hex(2048)
 
 
 class ErasureTest(unittest.TestCase):
@@ -44,19 +45,11 @@ class ErasureTest(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout
 
-    def files(self, node: int) -> list[pathlib.Path]:
-        paths = (self.folder / f"data{node}").rglob("*")
-        return sorted(path for path in paths if path.is_file())
-
     def holds(self, node: int, value: str) -> bool:
         """Also true if files have come or gone meanwhile, because the value may have moved."""
-        files = self.files(node)
-        for path in files:
-            with contextlib.suppress(FileNotFoundError), path.open("rb") as stream:
-                # Only the reserve of disk space is larger, and it has no content.
-                if value.encode() in stream.read(1 << 22):
-                    return True
-        return files != self.files(node)
+        directory = self.folder / f"data{node}"
+        files = files_of(directory)
+        return any(forms_of(directory, value.encode())) or files != files_of(directory)
 
     def await_holders(self, value: str, count: int) -> None:
         wait_until(
@@ -67,7 +60,7 @@ class ErasureTest(unittest.TestCase):
 
     def put(self, topic: str, key: str) -> str:
         value = secrets.token_hex(16)
-        self.ctl("append", f"{topic}:0", f"--key={key}", value)
+        self.ctl("append", f"{topic}:0", f"--key={key}", value + PADDING)
         self.await_holders(value, 3)
         return value
 
@@ -91,7 +84,7 @@ class ErasureTest(unittest.TestCase):
         self.start()
         self.await_holders(overwritten, 0)
         self.await_holders(kept, 3)
-        self.assertEqual(self.ctl("table", "people:0").split(), ["a", kept, "c", "new"])
+        self.assertEqual(self.ctl("table", "people:0").split(), ["a", kept + PADDING, "c", "new"])
 
     def test_a_restored_topic_keeps_the_setting_and_erases_too(self) -> None:
         self.create("people", "max.compaction.lag.ms=3600000")
@@ -104,6 +97,12 @@ class ErasureTest(unittest.TestCase):
         for topic in ("people", "copy"):
             self.ctl("topic", "alter", topic, f"--config={LAG}")
         self.await_holders(deleted, 0)
+
+    def test_the_search_finds_a_value_that_is_stored_only_in_compressed_form(self) -> None:
+        wait_until("three nodes take the topic",
+                   lambda: self.attempt("topic", "create", "log", "--replicas=3").returncode == 0)
+        value = self.put("log", "a")
+        self.assertEqual(await_forms(self.folder / "data1", value.encode()), [COMPRESSED])
 
 
 class ErasureWithHistoryTest(ErasureTest):
