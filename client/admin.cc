@@ -326,9 +326,11 @@ Result<std::vector<Result<Leadership>>> Admin::ElectPreferredLeaders(
 }
 
 Result<Topic> Admin::AlterTopic(const std::string& name, const TopicConfig& config,
-                                const std::vector<std::string>& remove, CallOptions options) const {
+                                const std::vector<std::string>& remove, CallOptions options,
+                                std::optional<uint64_t> topic_id) const {
   v1::AlterTopicRequest request;
   request.set_name(name);
+  if (topic_id.has_value()) request.set_topic_id(*topic_id);
   request.mutable_config()->insert(config.begin(), config.end());
   for (const std::string& setting : remove) request.add_remove_config(setting);
   return Change(core_, request, std::move(options), &v1::AlterTopicResponse::topic);

@@ -188,10 +188,11 @@ class Admin {
       const std::vector<PartitionName>& partitions, CallOptions options = {}) const;
 
   // Sets the settings in `config`, and returns those in `remove` to their defaults. Errors:
-  // INVALID_REQUEST, UNKNOWN_TOPIC_OR_PARTITION, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+  // INVALID_REQUEST, UNKNOWN_TOPIC_OR_PARTITION, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT. With
+  // `topic_id`, the topic must have that id.
   Result<Topic> AlterTopic(const std::string& name, const TopicConfig& config,
-                           const std::vector<std::string>& remove = {},
-                           CallOptions options = {}) const;
+                           const std::vector<std::string>& remove = {}, CallOptions options = {},
+                           std::optional<uint64_t> topic_id = {}) const;
 
   // Adds empty partitions until the topic has `count`. No record moves, so hashed keys change their
   // partition and lose their order (docs/operations/topics.md, "Add partitions"). With `topic_id`,

@@ -507,6 +507,7 @@ std::optional<ExitCode> RefuseSettings(const Restore& command, const CheckedTopi
   error.reason = v1::ERROR_REASON_DELETION_PROTECTED;
   error.reason_name = "DELETION_PROTECTED";
   error.metadata["topic"] = name;
+  error.metadata["topic_id"] = absl::StrCat(existing.value().topic_id());
   return session.Report("restore " + name, error, ExitCode::kRefused, "quorumctl status");
 }
 

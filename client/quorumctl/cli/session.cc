@@ -124,8 +124,9 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look,
       return "correct the request; the verb's --help lists its rules";
     case v1::ERROR_REASON_DELETION_PROTECTED:
       return "only if you mean to lose this topic, lift its protection first: " +
-             Suggest("topic alter", {error.Detail("topic")},
-                     {"--config=deletion.protection=false"});
+             Suggest(
+                 "topic alter", {error.Detail("topic")},
+                 {"--config=deletion.protection=false", "--topic-id=" + error.Detail("topic_id")});
     case v1::ERROR_REASON_INTERNAL_TOPIC:
       return "name one of your own topics: quorumctl topic list";
     default:
@@ -268,7 +269,8 @@ void Session::ShowProgress(const std::string& what, uint64_t done, uint64_t tota
 
 void Session::Tell(const Json& object, const std::string& text) const {
   std::string lines;
-  for (const absl::string_view line : absl::StrSplit(text, '\n')) lines += Message(line) + "\n";
+  for (const absl::string_view line : absl::StrSplit(text, '\n'))
+    lines += Message(std::string(line)) + "\n";
   Show(object, lines);
 }
 

@@ -77,6 +77,7 @@ struct TopicAlter : Command {
   TopicConfig config;
   std::optional<uint32_t> partitions;
   std::optional<uint32_t> replicas;
+  std::optional<uint64_t> topic_id;
   bool force = false;
 
   void Declare(Options& options) override {
@@ -87,6 +88,7 @@ struct TopicAlter : Command {
     options.Number("--replicas", &replicas, 1, UINT32_MAX, "Raise the replication factor to this")
         .Excludes("--config")
         .Excludes("--partitions");
+    options.TopicId("--topic-id", &topic_id).Excludes("--partitions").Excludes("--replicas");
     options.Flag("--force", &force, "Skip the check for keys, or that for disk space");
   }
   std::string Check(const Globals&) override {
@@ -100,7 +102,7 @@ struct TopicAlter : Command {
   ExitCode Run(Session& session) override {
     if (partitions.has_value()) return AddPartitions(session);
     if (replicas.has_value()) return AddReplicas(session);
-    return Finish(session.admin.AlterTopic(name, config, {}, session.Call()), session);
+    return Finish(session.admin.AlterTopic(name, config, {}, session.Call(), topic_id), session);
   }
 
   ExitCode AddReplicas(const Session& session) const {

@@ -90,14 +90,17 @@ std::optional<Judgement> RefuseSettings(const Facts& facts, const CleanupPolicy&
 }
 
 // The advice names the id, so that it cannot expose a later topic of that name.
-Judgement RefuseProtected(const Topic& topic, const char* verb) {
+Judgement RefuseProtected(const Facts& facts, const Topic& topic, const char* verb) {
   const std::string options =
       absl::StrCat("--config=deletion.protection=false --topic-id=", topic.id.value());
-  return Refuse(ControllerError::kDeletionProtected,
-                absl::StrCat("the topic has deletion.protection=true, so it was not ", verb,
-                             "; to lift the protection, run: quorumctl topic alter ",
-                             topic.name[0] == '-' ? absl::StrCat(options, " -- ", topic.name)
-                                                  : absl::StrCat(topic.name, " ", options)));
+  Judgement judgement =
+      Refuse(ControllerError::kDeletionProtected,
+             absl::StrCat("the topic has deletion.protection=true, so it was not ", verb,
+                          "; to lift the protection, run: quorumctl topic alter ",
+                          topic.name[0] == '-' ? absl::StrCat(options, " -- ", topic.name)
+                                               : absl::StrCat(topic.name, " ", options)));
+  judgement.result.topic = MakeTopicView(facts.catalog, topic);
+  return judgement;
 }
 
 // The refusal for a call that names no topic of a user; absent if it names one.
@@ -341,7 +344,7 @@ Judgement Judge(const Facts& facts, const TopicCreation& creation) {
                   absl::StrCat("there is no topic ", creation.name, " to replace"));
   }
   if (existing != nullptr && existing->policy.deletion_protection) {
-    return RefuseProtected(*existing, "replaced");
+    return RefuseProtected(facts, *existing, "replaced");
   }
   const bool plain = *policy == CleanupPolicy() && creation.origins.empty() && existing == nullptr;
   if (!plain) {
@@ -377,7 +380,7 @@ Judgement Judge(const Facts& facts, const TopicAlteration& alteration) {
 Judgement Judge(const Facts& facts, const TopicRemoval& removal) {
   if (auto refusal = RefuseTarget(facts, removal, "deleted")) return *std::move(refusal);
   const Topic& topic = *facts.catalog.FindTopic(removal.name);
-  if (topic.policy.deletion_protection) return RefuseProtected(topic, "deleted");
+  if (topic.policy.deletion_protection) return RefuseProtected(facts, topic, "deleted");
   Judgement judgement;
   judgement.topic = topic.id;
   judgement.result.deleted = topic.id;

@@ -33,9 +33,9 @@ CallError UpgradeBlocked(const controller::ControllerResult& result) {
       .With("node_ids", nodes);
 }
 
-CallError TopicExists(const controller::ControllerResult& result, const std::string& topic) {
-  CallError error =
-      Worded(v1::ERROR_REASON_TOPIC_ALREADY_EXISTS, result, "there is already a topic " + topic);
+CallError AboutTopic(v1::ErrorReason reason, const controller::ControllerResult& result,
+                     const std::string& topic) {
+  CallError error = Worded(reason, result, "there is already a topic " + topic);
   error.With("topic", topic);
   if (result.topic != nullptr) error.With("topic_id", absl::StrCat(result.topic->id.value()));
   return error;
@@ -58,7 +58,7 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
       if (!result.field.empty()) return InvalidField(result.field, result.message);
       return Worded(v1::ERROR_REASON_INVALID_REQUEST, result, "the request is out of range");
     case ControllerError::kTopicAlreadyExists:
-      return TopicExists(result, topic);
+      return AboutTopic(v1::ERROR_REASON_TOPIC_ALREADY_EXISTS, result, topic);
     case ControllerError::kUnknownTopic:
       return Worded(v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION, result,
                     "there is no topic " + topic)
@@ -108,7 +108,7 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
     case ControllerError::kQuotaExceeded:
       return AboveQuota(result);
     case ControllerError::kDeletionProtected:
-      return CallError(v1::ERROR_REASON_DELETION_PROTECTED, result.message).With("topic", topic);
+      return AboutTopic(v1::ERROR_REASON_DELETION_PROTECTED, result, topic);
     case ControllerError::kNone:
     case ControllerError::kUnsupportedLevel:
     case ControllerError::kFencedIncarnation:
