@@ -56,6 +56,11 @@ Space SpaceOf(const v1::DescribeNodeResponse::Disk& disk) {
   return space;
 }
 
+double StoredShareOf(const v1::DescribeNodeResponse::Disk& disk) {
+  if (disk.live_bytes() >= disk.plain_bytes()) return 1;
+  return static_cast<double>(disk.live_bytes()) / static_cast<double>(disk.plain_bytes());
+}
+
 double ReplicaBytes(const PartitionQuorum& quorum) {
   return static_cast<double>(quorum.log_bytes()) + static_cast<double>(quorum.image().size());
 }
@@ -126,7 +131,9 @@ std::vector<NewReplicas> ReplicasLeaving(const std::set<int32_t>& nodes, const S
     for (const PartitionQuorum& quorum : SizedPartitions(topic.name(), session)) {
       NewReplicas replicas = MoreReplicas(0, quorum);
       for (const int32_t node : nodes) {
-        if (!replicas.not_on.insert(node).second) ++replicas.elsewhere;
+        if (replicas.not_on.insert(node).second) continue;
+        ++replicas.elsewhere;
+        replicas.from = node;
       }
       if (replicas.elsewhere > 0) moved.push_back(replicas);
     }
@@ -150,19 +157,30 @@ std::optional<ExitCode> RefuseLackOfSpace(const std::string& what,
   for (const ClusterDescription::Node& node : cluster.value().nodes()) {
     if (!node.draining()) space[node.node_id()] = Space();
   }
+  std::map<int32_t, double> stored_shares;
+  // Compacted topics are never compressed.
+  const auto share = [&stored_shares](int32_t node, bool compacted) {
+    return compacted || stored_shares.count(node) == 0 ? 1 : stored_shares.at(node);
+  };
   for (const v1::DescribeNodeResponse& report : ReportsOfNodes(cluster.value(), session)) {
+    stored_shares[report.node_id()] = StoredShareOf(report.disk());
     if (space.count(report.node_id()) > 0) space[report.node_id()] = SpaceOf(report.disk());
   }
   for (const PartitionQuorum& quorum : freed) {
     for (const int32_t node : AssignedNodes(quorum)) {
-      if (space.count(node) > 0) space[node].bytes += ReplicaBytes(quorum);
+      if (space.count(node) > 0)
+        space[node].bytes += ReplicaBytes(quorum) * share(node, quorum.compacted());
     }
   }
-  const std::string why = FindLackOfSpace(space, replicas);
+  std::vector<NewReplicas> stored = replicas;
+  for (NewReplicas& one : stored) {
+    if (one.from.has_value()) one.bytes *= share(*one.from, one.compacted);
+  }
+  const std::string why = FindLackOfSpace(space, stored);
   if (why.empty()) return std::nullopt;
   return session.Abort(ExitCode::kRefused, what, why,
                        "nothing was changed; enlarge the disks or delete topics, or skip the check "
-                       "with --force");
+                       "with --force, because copies of compressed logs may need less");
 }
 
 }  // namespace quorum::client::quorumctl

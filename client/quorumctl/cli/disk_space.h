@@ -39,11 +39,15 @@ struct NewReplicas {
   // The number of further ones, for which the controller chooses nodes that are not in `not_on`.
   size_t elsewhere = 0;
   std::set<int32_t> not_on = {};
+  // The node that they leave, whose disk shows how well they are compressed.
+  std::optional<int32_t> from = std::nullopt;
 };
 
 // Unlimited without a report, or for a node that does not report its garbage bytes.
 Space SpaceOf(const v1::DescribeNodeResponse::Disk& disk);
-// The size of one replica, and the nodes that are assigned one.
+// The part of its replicas' plain bytes that the node stores; at most 1.
+double StoredShareOf(const v1::DescribeNodeResponse::Disk& disk);
+// The plain size of one replica, and the nodes that are assigned one.
 double ReplicaBytes(const PartitionQuorum& quorum);
 std::set<int32_t> AssignedNodes(const PartitionQuorum& quorum);
 // `count` further replicas, on nodes that have none.

@@ -79,7 +79,10 @@ bool OthersCanTakeOver(const Survey& survey, const SurveyedNode& node) {
   space.erase(node.entry.node_id());
   std::vector<NewReplicas> moved;
   for (const StatusRow& row : survey.partitions) {
-    if (HasReplicaOn(row, node)) moved.push_back(MoreReplicas(1, row.quorum));
+    if (!HasReplicaOn(row, node)) continue;
+    NewReplicas& copy = moved.emplace_back(MoreReplicas(1, row.quorum));
+    if (!copy.compacted && node.report.has_value())
+      copy.bytes *= StoredShareOf(node.report->disk());
   }
   return !survey.partitions.empty() && absl::c_all_of(survey.partitions, fits) &&
          FindLackOfSpace(space, moved).empty();
@@ -124,6 +127,21 @@ const char* DiskAdvice(const v1::DescribeNodeResponse::Disk& disk) {
            "delete topics";
   }
   return "enlarge the disk, delete topics, or trim those with cleanup.policy=delete";
+}
+
+// A restore uploads snapshots, which are not compressed.
+void NoteRestoreThatCannotFit(const SurveyedNode& node, Findings* found) {
+  const v1::DescribeNodeResponse::Disk& disk = node.report->disk();
+  const uint64_t room = disk.size_bytes() - std::min(disk.size_bytes(), disk.low_water_bytes());
+  if (room == 0 || disk.plain_bytes() <= room || disk.live_bytes() > room) return;
+  AddAbout(
+      node, Severity::kNote, "room",
+      absl::StrCat("a restore of its topics would not fit its disk: without compression they take ",
+                   RoughSize(static_cast<double>(disk.plain_bytes())), ", and the disk can hold ",
+                   RoughSize(static_cast<double>(room))),
+      found);
+  found->back().Advise("plan larger disks for a restore, or shorten the retention",
+                       "quorumctl topic list --sizes");
 }
 
 // Returns null unless the certificate is due for renewal.
@@ -312,6 +330,7 @@ void CheckDiskSpace(const Survey& survey, Findings* found) {
     const auto free = static_cast<double>(disk.free_bytes());
     const auto size = static_cast<double>(disk.size_bytes());
     const std::string numbers = DiskNumbers(disk);
+    NoteRestoreThatCannotFit(node, found);
     if (disk.room() == v1::DescribeNodeResponse::ROOM_NONE) {
       AddAbout(node, Severity::kCritical, "room",
                "its disk is full and rejects appends: " + numbers, found);
