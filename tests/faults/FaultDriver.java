@@ -3,10 +3,8 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import com.google.protobuf.ByteString;
 import io.grpc.StatusRuntimeException;
-import io.quorum.client.Batch;
 import io.quorum.client.Committed;
 import io.quorum.client.ConflictException;
-import io.quorum.client.ConsumeOptions;
 import io.quorum.client.GetOptions;
 import io.quorum.client.KV;
 import io.quorum.client.KeyState;
@@ -41,7 +39,6 @@ import java.io.InputStreamReader;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
@@ -52,21 +49,22 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /** The driver of the fault suite for the Java library. driver.py describes its protocol. */
 final class FaultDriver {
-  private static final Duration POLL = Duration.ofMillis(50);
+  static final Duration POLL = Duration.ofMillis(50);
 
-  private final String topic;
-  private final String name;
-  private final Map<String, Long> options = new HashMap<>();
+  final String topic;
+  final String name;
+  final Map<String, Long> options = new HashMap<>();
   private final CountDownLatch counting = new CountDownLatch(1);
-  private final CountDownLatch returning = new CountDownLatch(1);
+  final CountDownLatch returning = new CountDownLatch(1);
   private final Semaphore syncs = new Semaphore(0);
   private final BlockingQueue<String> calls = new LinkedBlockingQueue<>();
-  private final CompletableFuture<Boolean> inputEnded = new CompletableFuture<>();
+  final CompletableFuture<Boolean> inputEnded = new CompletableFuture<>();
 
   private FaultDriver(List<String> words) {
     topic = words.get(2);
@@ -130,7 +128,7 @@ final class FaultDriver {
   private void play(String role, QuorumClient client) throws InterruptedException {
     switch (role) {
       case "member" -> member(client);
-      case "consume" -> consume(client);
+      case "consume" -> new ConsumeRole(this).play(client);
       case "produce" -> produce(client);
       case "tail" -> tail(client);
       case "tail-many" -> tailMany(client);
@@ -149,6 +147,10 @@ final class FaultDriver {
       switch (line) {
         case "count" -> counting.countDown();
         case "return" -> returning.countDown();
+        case "stop" -> {
+          // The member closes in the thread that completes the future, and that may take long.
+          var unused = inputEnded.completeAsync(() -> true);
+        }
         case "sync" -> syncs.release();
         default -> calls.add(line);
       }
@@ -156,15 +158,15 @@ final class FaultDriver {
     inputEnded.complete(true);
   }
 
-  private boolean has(String option) {
+  boolean has(String option) {
     return options.containsKey(option);
   }
 
-  private int option(String option, long absent) {
+  int option(String option, long absent) {
     return Math.toIntExact(options.getOrDefault(option, absent));
   }
 
-  private static void say(Object... words) {
+  static void say(Object... words) {
     String line = Stream.of(words).map(String::valueOf).collect(Collectors.joining(" "));
     System.out.println(line.replace('\n', ' '));
   }
@@ -175,6 +177,7 @@ final class FaultDriver {
             .member(name)
             .address("at-" + name)
             .restartOnError(has("restart"))
+            .stopAtFailure(has("stop-at-failure"))
             .leaveOnHang(has("leave-stuck"));
     Member member = client.lead(topic, lead.build(), this::work);
     var unused = inputEnded.thenRun(member::close);
@@ -232,7 +235,34 @@ final class FaultDriver {
     }
   }
 
+  private static void update(Shard shard, String key, Optional<ByteString> old, String value) {
+    try {
+      shard.compareAndSet(key, old, value);
+    } catch (ConflictException e) {
+      say("conflict", key);
+    }
+  }
+
+  private static void reconcile(Shard shard) {
+    long token = shard.token().offset();
+    for (var row : shard.table().state().rows().entrySet()) {
+      String key = row.getKey().toStringUtf8();
+      String[] words = row.getValue().toStringUtf8().split(" ", -1);
+      if (key.endsWith("/db") && !words[0].equals(words[1])) {
+        String own = key + "/" + token;
+        Optional<ByteString> visits = shard.table().get(own);
+        int next = Integer.parseInt(visits.map(ByteString::toStringUtf8).orElse("0")) + 1;
+        update(shard, own, visits, Integer.toString(next));
+        update(shard, key, Optional.of(row.getValue()), words[0] + " " + words[0] + " " + token);
+      }
+    }
+  }
+
   private void step(Shard shard) {
+    if (has("reconcile")) {
+      reconcile(shard);
+      return;
+    }
     if (shard.table().get("poison").isPresent()) {
       throw new IllegalStateException("the table has the key poison");
     }
@@ -240,10 +270,6 @@ final class FaultDriver {
         has("deadline") ? shard.withTimeout(Duration.ofMillis(options.get("deadline"))) : shard;
     if (has("oversized")) {
       var unused = shard.send(List.of(NewRecord.of("big", "x".repeat(2 << 20))));
-      if (has("stop-at-failure")) {
-        // The library has no such option. A flush keeps the next append from passing the failure.
-        shard.flush();
-      }
     }
     try {
       writer.put("n", (number(shard) + 1) + " " + shard.token().offset());
@@ -266,8 +292,14 @@ final class FaultDriver {
     } while (shard.table().awaitChange(seen));
   }
 
+  private ByteString padded(String text) {
+    byte[] padding = new byte[option("pad", 0)];
+    ThreadLocalRandom.current().nextBytes(padding);
+    return ByteString.copyFromUtf8(has("pad") ? text + " " : text)
+        .concat(ByteString.copyFrom(padding));
+  }
+
   private void produce(QuorumClient client) throws InterruptedException {
-    String padding = has("pad") ? " " + "x".repeat(option("pad", 0)) : "";
     while (!counting.await(POLL.toMillis(), MILLISECONDS)) {
       if (inputEnded.isDone()) {
         return;
@@ -276,7 +308,7 @@ final class FaultDriver {
     Producer producer = client.producer(topic);
     var window = new Semaphore(option("window", 1));
     for (int i = 1; !inputEnded.isDone(); i++) {
-      var records = List.of(NewRecord.ofValue(ByteString.copyFromUtf8(name + " " + i + padding)));
+      var records = List.of(NewRecord.ofValue(padded(name + " " + i)));
       Writer writer = producer.partition(i % option("partitions", 1));
       if (has("window")) {
         int number = i;
@@ -305,46 +337,6 @@ final class FaultDriver {
     } else {
       say(error instanceof RefusedException ? "refused" : "unknown", number, error.getMessage());
     }
-  }
-
-  private void consume(QuorumClient client) throws InterruptedException {
-    var consume =
-        ConsumeOptions.builder()
-            .member(name)
-            .batchRecords(option("batch", 1000))
-            .untilEnd(has("until-end"))
-            .onError(error -> say("failed", error.partition(), error.getMessage()));
-    if (has("latest")) {
-      consume.start(Start.latest());
-    } else if (has("since")) {
-      consume.start(Start.from(Instant.ofEpochMilli(options.get("since"))));
-    }
-    Member member = client.consume(topic, topic + "-group", consume.build(), this::handle);
-    var unused = inputEnded.thenRun(member::close);
-    member.await();
-  }
-
-  private void handle(Batch batch) throws InterruptedException {
-    var offsets = batch.entries().stream().map(entry -> Long.toString(entry.offset()));
-    String grant = batch.partition() + " " + batch.token().offset();
-    say("batch", grant, offsets.collect(Collectors.joining(" ")));
-    if (hasValue(batch, "poison")) {
-      throw new IllegalStateException("a value is poison");
-    }
-    boolean lost = false;
-    while (hasValue(batch, "hang") && returning.getCount() > 0 && !lost) {
-      lost = batch.awaitLoss(POLL);
-    }
-    if (lost || (has("pause") && batch.awaitLoss(Duration.ofMillis(options.get("pause"))))) {
-      say("cancelled", grant);
-      throw new IllegalStateException("the partition is lost");
-    }
-    say("handled", grant);
-  }
-
-  private static boolean hasValue(Batch batch, String text) {
-    ByteString value = ByteString.copyFromUtf8(text);
-    return batch.entries().stream().anyMatch(entry -> value.equals(entry.value()));
   }
 
   private void tail(QuorumClient client) throws InterruptedException {

@@ -65,14 +65,14 @@ def _go(programs: pathlib.Path, folder: pathlib.Path, bug: Bug | None) -> list[s
         overlay = {"Replace": {str(CLIENT / bug.file): str(folder / "planted.go")}}
         (folder / "overlay.json").write_text(json.dumps(overlay))
         words.append(f"-overlay={folder / 'overlay.json'}")
-    subprocess.run([*words, HERE / "driver.go"], cwd=CLIENT / "go", check=True)
+    subprocess.run(words, cwd=HERE / "go", check=True)
     return [str(folder / "driver")]
 
 
 def _java(programs: pathlib.Path, folder: pathlib.Path, bug: Bug | None) -> list[str]:
     install = os.path.join(ROOT, "tools/install/java_client.sh")
     library = subprocess.check_output([install], text=True).splitlines()[-1]
-    sources = [HERE / "FaultDriver.java"]
+    sources = sorted(HERE.glob("*.java"))
     if bug is not None:
         sources.append(folder / os.path.basename(bug.file))
         bug.write(sources[-1])

@@ -2,12 +2,11 @@
 
 import contextlib
 import json
-import os
-import re
-import subprocess
 import time
+from collections.abc import Sequence
 
 import tcp_proxy
+from advice_cases import follow_advice
 from call_proxy import CallProxy
 from consumers import COMPACT, Consumers
 from drivers import Driver
@@ -15,16 +14,16 @@ from group import HASTY, PATIENT
 from scene import Scene, case
 
 BUSY = ("batch=4", "pause=100")
-LARGE = "x" * 100_000
 
 
-def _join_all(scene: Scene, group: Consumers, *flags: str) -> list[Driver]:
+def _join_all(scene: Scene, group: Consumers, *flags: str,
+              options: Sequence[str] = BUSY) -> list[Driver]:
     """Four members, of which two use only given nodes. `quorumctl consume`, which gets the flags,
     is the Consume of C++, so it joins if that library does."""
     cluster, members = group.input.cluster, []
     for name, nodes in {"a": (), "b": (), "c": (1, 2), "d": (5, 4)}.items():
         group.input.nodes = cluster.bootstrap(*nodes)
-        members.append(group.join(name, *BUSY, *["direct"] * bool(nodes)))
+        members.append(group.join(name, *options, *["direct"] * bool(nodes)))
     group.input.nodes = cluster.bootstrap()
     if "cpp" in scene.programs:
         members.append(group.join_with_quorumctl("ctl", *flags))
@@ -32,17 +31,16 @@ def _join_all(scene: Scene, group: Consumers, *flags: str) -> list[Driver]:
     return members
 
 
-@case(together=True)
-def consume_through_faults(scene: Scene) -> None:
+def _through_faults(scene: Scene, options: Sequence[str], *flags: str) -> Consumers:
     cluster = scene.cluster(5)
     group = Consumers(scene, 12, cluster, {"lead.timeout.ms": "10000"})
-    members = _join_all(scene, group)
+    members = _join_all(scene, group, *flags, options=options)
     with group.fed():
         group.caught_up()
         for member in members:
             member.freeze()
         # The partitions need an owner while all others are frozen.
-        members.append(group.join("e", *BUSY))
+        members.append(group.join("e", *options))
         group.owned_by(members[-1])
         group.caught_up()
         for member in members:
@@ -57,7 +55,44 @@ def consume_through_faults(scene: Scene) -> None:
         while members[1:]:
             members.pop(0).kill()
             group.caught_up()
-    group.check(limit=4)
+    return group
+
+
+@case(together=True)
+def consume_through_faults(scene: Scene) -> None:
+    _through_faults(scene, BUSY).check(limit=4)
+
+
+@case(together=True)
+def consume_through_faults_with_interval(scene: Scene) -> None:
+    """A batch takes at least 100 ms, so at most four end within one interval. A fault may repeat
+    those, and one more."""
+    group = _through_faults(scene, [*BUSY, "interval=350"], "--store-interval=350ms")
+    group.check(limit=4, unstored=5)
+
+
+@case()
+def consume_with_interval(scene: Scene) -> None:
+    """The interval never ends. So only the first position, a failure, a revoke and a stop store."""
+    group, endless = Consumers(scene, 2), "interval=3600000"
+    logs = [group.append(partition, *"x" * 20) for partition in range(2)]
+    first = group.join("a", endless)
+    group.wait("all is handled", lambda: [group.handled(0), group.handled(1)] == logs)
+    scene.assertEqual([len(group.stored(0)), len(group.stored(1))], [1, 1])
+    second = group.join("b", endless)
+    (moved,) = group.owned_by(first, second)["b"]
+    scene.assertEqual(int(group.position(moved)["offset"]), logs[moved][-1] + 1)
+    first.leave()
+    scene.assertEqual(group.check(), 0)
+
+    good = group.append(0, *"x" * 5)
+    group.append(0, "poison")
+    follow_advice(scene, group, 0, "to skip the record")
+    good += group.append(0, "x")
+    group.wait("the next record is handled", lambda: good[-1] in group.handled(0))
+    second.leave()
+    scene.assertEqual(group.handled(0), logs[0] + good)
+    scene.assertEqual(int(group.position(0)["offset"]), good[-1] + 1)
 
 
 @case(together=True)
@@ -112,8 +147,8 @@ def consume_with_acls(scene: Scene) -> None:
 def consume_batches(scene: Scene) -> None:
     group = Consumers(scene, 2)
     group.append(0, *"x" * 100)
-    for _ in range(8):
-        group.append(1, *[LARGE] * 8)
+    for _ in range(7):
+        group.append_megabyte(1)
     member = group.join("a", "batch=32")
     scene.assertEqual(group.check(limit=32), 0)
     scene.assertEqual(max(len(one.offsets) for one in group.batches(0)), 32)
@@ -143,16 +178,8 @@ def consume_poison(scene: Scene) -> None:
     scene.assertEqual(group.handled(1), offsets[:5])
     scene.assertEqual(group.position(1)["offset"], str(bad))
     scene.assertRegex(group.wait("the callback runs", lambda: group.failures(1))[0], "poison")
-
-    line = group.wait("the command is logged", lambda: [
-        one for one in member.errors().splitlines() if "quorumctl put" in one])[-1]
-    scene.assertRegex(line, rf"\b{bad}\b")
-    # Go's log quotes its values.
-    skip = re.search(r"quorumctl put \S+ \S+ '[^']*'", line.replace('\\"', '"'))[0]
-    cluster = group.input.cluster
-    subprocess.run(["sh", "-c", skip], check=True, stdout=subprocess.DEVNULL, env={
-        "PATH": f"{os.path.dirname(cluster.quorumctl)}:{os.environ['PATH']}",
-        "QUORUM_BOOTSTRAP": cluster.bootstrap()})
+    scene.assertRegex(group.failures(1)[-1], rf"\b{bad}\b")
+    follow_advice(scene, group, 1, "to skip the record")
     group.caught_up()
     scene.assertEqual(group.handled(1), offsets[:5] + offsets[6:])
     member.leave()
@@ -188,19 +215,14 @@ def consume_bad_positions(scene: Scene) -> None:
     """Each pauses only its partition, skips nothing, and stays until a put repairs it."""
     group = Consumers(scene, 10)
     logs = [group.append(partition, *"xyz") for partition in range(10)]
-    group.input.cluster.ctl(f"topic trim {group.input.topic}:1 --before={logs[1][1]}")
-    for node in group.input.cluster.addresses:
-        group.wait("the node has trimmed", lambda: any(
-            one.HasField("reset") for one in group.input.ask(
-                "Log", "Tail", node, topic=group.input.topic, partition=1, offset=logs[1][0],
-                until_high_watermark=True)))
+    group.trim(1, logs[1][1])
     bad = {1: {"offset": str(logs[1][0])},
            2: {"offset": str(logs[2][0]), "topicId": str(int(group.topic_id()) + 1)},
            3: {"offset": "1000000"},
-           4: "",
+           4: b"",
            5: {"topicId": group.topic_id()},
            6: {"offset": "-1"},
-           7: "no position",
+           7: b"no position",
            # These are from another history: with more elections, and after a recovery.
            8: {"offset": str(logs[8][1]), "lastEpoch": "1000000"},
            9: {"offset": str(logs[9][1]), "lastEpoch": str(2 * 10**15),
@@ -234,7 +256,7 @@ def consume_after_restore(scene: Scene) -> None:
     group.append(2, *"lost")
     scene.assertEqual(group.join("b", "until-end").exit(), "ok")
     group.store(0, behind)
-    group.positions.put(3, {topic.encode(): None})
+    group.store(3, None)
     cluster.ctl(f"restore {topic} --from={cluster.folder}/backup --replace")
     # The new log reuses the offsets of the lost records.
     new = [group.append(partition, *"0123456789") for partition in range(4)]
@@ -267,7 +289,7 @@ def consume_stuck_handler(scene: Scene) -> None:
 
     def add_backlog(megabytes: int) -> None:
         for _ in range(megabytes):
-            group.append(1, *[LARGE] * 10)
+            group.append_megabyte(1)
         group.append(0, "x")
         group.caught_up(0)
 
@@ -283,6 +305,32 @@ def consume_stuck_handler(scene: Scene) -> None:
         member.tell("return")
         scene.assertEqual(group.check(), 0)
         member.leave()
+
+
+@case(together=True)
+def consume_wide_backlog(scene: Scene) -> None:
+    """Each language in turn is stuck in all partitions, with more backlog than Java has heap."""
+    if "java" in scene.programs:
+        program, *words = scene.programs["java"]
+        scene.programs["java"] = [program, "-XX:+ExitOnOutOfMemoryError", *(
+            "-Xmx128m" if word.startswith("-Xmx") else word for word in words)]
+    group = Consumers(scene, 48, scene.cluster(1))
+    logs = [group.append(partition, "hang") for partition in range(48)]
+    for _ in range(4):
+        for partition, log in enumerate(logs):
+            log += group.append_megabyte(partition)
+    for turn, language in enumerate(scene.programs, 1):
+        member = group.join(language)
+        group.wait("all handlers are stuck", lambda: len(member.said("batch")) == len(logs))
+        # No event tells that the buffers are full.
+        time.sleep(5)
+        member.tell("return")
+        for partition, log in enumerate(logs):
+            group.wait("the backlog is handled", lambda: group.handled(partition) == turn * log)
+        member.leave()
+        scene.assertEqual(member.logged("OutOfMemoryError") + member.said("failed"), [])
+        for partition in range(len(logs)):
+            group.store(partition, None)
 
 
 @case()
@@ -307,9 +355,7 @@ def consume_revoke_and_loss(scene: Scene) -> None:
     first = group.join("a")
     group.wait("both handlers wait", lambda: len(first.said("batch")) == 2)
     second = group.join("b")
-    group.wait("b has joined", lambda: any(one.member == "b" for one in group.positions.ask(
-        "Lead", "DescribeOwners", topic=group.positions.topic,
-        name=group.input.topic).owners.members))
+    group.wait("b has joined", lambda: "b" in group.members())
     # No call shows the revoke, which follows at once.
     time.sleep(2)
     first.tell("return")
@@ -338,9 +384,18 @@ def consume_until_end(scene: Scene) -> None:
         scene.assertEqual(group.join(name, "until-end").exit(), "ok")
         scene.assertEqual(group.handled(0), offsets)
     scene.assertEqual(group.check(), 0)
-    (bad,) = group.append(2, "poison")
-    scene.assertRegex(group.join("c", "until-end").exit(), "^error .*poison")
-    scene.assertLessEqual(int(group.position(2)["offset"]), bad)
+
+    # Two partitions fail at once, while the third still has many batches to go.
+    bad = {partition: group.append(partition, "poison") for partition in (1, 2)}
+    offsets += group.append(0, *"x" * 80)
+    member = group.join("c", "until-end", *BUSY)
+    scene.assertRegex(error := member.exit(), "^error .*poison")
+    scene.assertEqual(group.handled(0), offsets)
+    group.caught_up(0)
+    for partition, (offset,) in bad.items():
+        scene.assertEqual([one.offsets for one in group.batches(partition)].count([offset]), 1)
+        scene.assertLessEqual(int(group.position(partition)["offset"]), offset)
+        scene.assertIn(f"put {group.positions.topic}:{partition} ", error + member.errors())
 
 
 @case()
@@ -367,7 +422,8 @@ def consume_wrong_topics(scene: Scene) -> None:
         ("compact", {}, 2, {}),
         ("key.partitioner", {}, 2, hashed),
         ("partition", {}, 1, COMPACT),
-        ("compact", COMPACT, 2, COMPACT),
+        ("key.partitioner", {}, 2, COMPACT | {"key.partitioner": "prefix"}),
+        ("history.ms", COMPACT, 2, COMPACT),
         ("snapshot", {"cleanup.policy": "snapshot"}, 2, COMPACT),
     ]:
         log = scene.group(2, config, replicas=1)

@@ -4,6 +4,7 @@ import contextlib
 import dataclasses
 import itertools
 import json
+import os
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -15,6 +16,7 @@ from network import Cluster
 from scene import Scene
 
 COMPACT = {"cleanup.policy": "compact"}
+PLAIN = {"cleanup.policy": "delete"}
 # The handler of `quorumctl consume`, which prints the lines of a driver.
 _HANDLER = """grant="$QUORUM_LEAD_PARTITION $QUORUM_LEAD_TOKEN"
 echo batch $grant $(sed 's/.*"offset":"\\([0-9]*\\)".*/\\1/') && sleep 0.1 && echo handled $grant"""
@@ -30,9 +32,12 @@ class Batch:
 
 class Consumers:
     def __init__(self, scene: Scene, partitions: int, cluster: Cluster | None = None,
-                 config: dict[str, str] = PATIENT, replicas: int = 3) -> None:
-        """`config` is that of the group."""
-        self.input = scene.group(partitions, {"cleanup.policy": "delete"}, cluster, replicas)
+                 config: dict[str, str] = PATIENT, replicas: int = 3,
+                 input_config: dict[str, str] = PLAIN, language: str | None = None,
+                 prefix: str = "") -> None:
+        """`config` is that of the group. The names of both topics begin with `prefix`."""
+        self.input = scene.group(partitions, input_config, cluster, replicas, language,
+                                 prefix=prefix)
         self.positions = scene.group(partitions, COMPACT | config, cluster, replicas,
                                      topic=f"{self.input.topic}-group")
         self.wait = self.input.wait
@@ -46,11 +51,26 @@ class Consumers:
                  f"--bootstrap={self.input.nodes}", *flags, "--", "sh", "-c", _HANDLER]
         return self.input.adopt(Driver(words, name, f"quorumctl consume {name}"))
 
-    def append(self, partition: int, *values: str) -> list[int]:
+    def append(self, partition: int, *values: str | bytes) -> list[int]:
         """Appends one batch, at least once, and returns its offsets."""
+        records = [{"value": one.encode() if isinstance(one, str) else one} for one in values]
         first = self.input.ask("Log", "Append", topic=self.input.topic, partition=partition,
-                               records=[{"value": value.encode()} for value in values]).base_offset
+                               records=records).base_offset
         return list(range(first, first + len(values)))
+
+    def append_megabyte(self, partition: int) -> list[int]:
+        return self.append(partition, *(os.urandom(100_000) for _ in range(10)))
+
+    def trim(self, partition: int, before: int) -> None:
+        self.input.cluster.ctl(f"topic trim {self.input.topic}:{partition} --before={before}")
+        self.await_gone(partition, before - 1)
+
+    def await_gone(self, partition: int, offset: int) -> None:
+        for node in self.input.replicas(partition):
+            self.wait("the node has trimmed", lambda: any(
+                one.HasField("reset") for one in self.input.ask(
+                    "Log", "Tail", node, topic=self.input.topic, partition=partition,
+                    offset=offset, until_high_watermark=True)))
 
     @contextlib.contextmanager
     def fed(self) -> Iterator[None]:
@@ -82,18 +102,19 @@ class Consumers:
     def position(self, partition: int) -> dict[str, Any]:
         return json.loads(self.wait("a position is stored", lambda: self.stored(partition))[-1])
 
-    def store(self, partition: int, value: dict[str, Any] | str) -> None:
-        text = value if isinstance(value, str) else json.dumps(value)
-        self.positions.put(partition, {self.input.topic.encode(): text.encode()})
+    def store(self, partition: int, value: dict[str, Any] | bytes | None) -> None:
+        data = json.dumps(value).encode() if isinstance(value, dict) else value
+        self.positions.put(partition, {self.input.topic.encode(): data})
+
+    def members(self) -> dict[str, Any]:
+        return self.positions.described(self.input.topic)
 
     def owned_by(self, *members: Driver) -> dict[str, list[int]]:
         """Waits until exactly these members share the partitions evenly, and returns the shares."""
 
         def even() -> dict[str, list[int]] | None:
-            owners = self.positions.ask("Lead", "DescribeOwners", topic=self.positions.topic,
-                                        name=self.input.topic).owners
             shares = {one.member: [held.partition for held in one.partitions]
-                      for one in owners.members if not one.disconnected}
+                      for one in self.members().values() if not one.disconnected}
             counts = list(map(len, shares.values()))
             whole = sum(counts) == self.positions.partitions and shares.keys() == names
             return shares if whole and max(counts) - min(counts) <= 1 else None
@@ -129,29 +150,31 @@ class Consumers:
         return [offset for one in self.batches(partition) if one.handled for offset in one.offsets]
 
     def failures(self, partition: int) -> list[str]:
-        return [" ".join(words[1:]) for member in self.input.drivers
-                for words in member.said("failed") if int(words[0]) == partition]
+        start = f"failed {partition} "
+        return [line.removeprefix(start) for member in self.input.drivers
+                for line in member.lines[:] if line.startswith(start)]
 
-    def check(self, limit: int = 1000) -> int:
+    def check(self, limit: int = 1000, unstored: int = 1) -> int:
         """The batches follow the log, from its first record to its last. Only a new grant may
-        repeat a batch that has succeeded, and only the last one. Returns the number of repeats."""
+        repeat batches that have succeeded, and only among the last `unstored` ones of the grant
+        before it. Returns the number of grants that do so."""
         self.caught_up()
         repeats = 0
         for partition in range(self.input.partitions):
             log = [entry.offset for entry in self.input.log(partition)]
-            start, most, before = 0, 1, None
-            for batch in self.batches(partition):
-                where = f"{batch.member.title}, in partition {partition}: {batch} after {before}"
-                if before and before.handled:
-                    is_new = batch.token != before.token
-                    most = 1 if is_new else min(2 * most, limit)
-                    if is_new and batch.offsets[0] == before.offsets[0]:
-                        repeats += 1
-                    else:
-                        start += len(before.offsets)
-                else:
-                    most = 1
-                assert batch.offsets == log[start:start + len(batch.offsets)], f"wrong log: {where}"
-                assert 1 <= len(batch.offsets) <= most, f"wrong size: {where}"
-                before = batch
+            start, before = 0, []
+            for _, batches in itertools.groupby(self.batches(partition), lambda one: one.token):
+                grant, most = list(batches), 1
+                if grant[0].offsets[0] in [
+                        one.offsets[0] for one in before[-unstored:] if one.handled]:
+                    repeats += 1
+                    start = log.index(grant[0].offsets[0])
+                for batch in grant:
+                    where = f"{batch.member.title}, in {partition}: {batch} after {before[-6:]}"
+                    size = len(batch.offsets)
+                    assert batch.offsets == log[start:start + size], f"wrong log: {where}"
+                    assert 1 <= size <= most, f"wrong size: {where}"
+                    start += size * batch.handled
+                    most = min(2 * most, limit) if batch.handled else 1
+                before = grant
         return repeats

@@ -7,8 +7,9 @@ defaults, except where an option says otherwise, and it never retries by itself.
 from its input, one a line. It writes each output line whole, and flushes it. The library's log,
 with its retries, goes to the standard error.
 
-At the end of its input, the driver stops in the library's normal way. Its last line is one of
-these, and its exit code is then 0:
+At the end of its input, the driver stops in the library's normal way. In the roles `member` and
+`consume`, the command `stop` does the same, and allows further commands. The driver's last line is
+one of these, and its exit code is then 0:
   exit ok               The role has stopped because the input has ended.
   exit replaced         A newer member has the same id.
   exit error TEXT       The library has returned an error, also from connecting. `TEXT` is one line,
@@ -45,12 +46,17 @@ Options:
                         `return`. Later functions do not block.
   changes               No steps. The function prints `seen P VALUE` for each new value of the key
                         `job`, from its start on. It must not poll.
+  reconcile             A step takes a copy of the table, and visits each key that ends with `/db`
+                        and whose value begins with two different words. With a compare-and-set, it
+                        adds 1 to the number at `KEY/TOKEN`. With another one, it replaces the
+                        copy's value by `FIRST FIRST TOKEN`, where `FIRST` is the value's first
+                        word. For a conflict it prints `conflict KEY`, and goes on.
   panic                 The table's change callback panics with the text `a bug` at the key `panic`.
                         Go only: Python's shard has no callback.
   oversized             Each step first sends 2 MiB at the key `big`, and never looks at the
                         outcome. Not in C++.
-  stop-at-failure       The shards stop at their first failed append. Go only: Python's always do,
-                        and Java's function flushes after that send instead.
+  stop-at-failure       The shards stop at their first failed append. Go and Java only: Python's
+                        shards always do.
   cancelled-child       The function awaits a task that was cancelled. Python only.
 
 == produce
@@ -64,7 +70,7 @@ Lines:
   unknown I TEXT        The outcome is unknown.
 
 Options:
-  pad=BYTES             Each value ends with a space and this many `x`.
+  pad=BYTES             Each value ends with a space and this many random bytes.
   window=N              No pause. One thread sends the values in their order, whenever fewer than N
                         have no outcome. Outcomes may be printed in any order. At the end of its
                         input, the driver sends no more, and prints all outcomes. Not in C++.
@@ -78,12 +84,14 @@ with each batch:
 1. It prints `batch P TOKEN OFFSET...`, with the offset of each entry.
 2. If a value is `poison`, it fails with an error whose text contains `poison`.
 3. If a value is `hang`, it waits for the command `return`, which holds for all present and later
-   batches. Then it waits for `pause=MS`.
-4. It prints `handled P TOKEN`, and succeeds. But if the library ends one of those waits, it prints
-   `cancelled P TOKEN`, and fails.
+   batches. Then it waits for `pause=MS`, and for `each=MS` for each record. If the library ends one
+   of those waits, it prints `cancelled P TOKEN`, and fails.
+4. With `flaky=N`, each Nth call that has come so far fails with a text that contains `flaky`.
+5. It prints `handled P TOKEN`, and succeeds.
 
 Options:
   batch=N               A batch has at most N records.
+  interval=MS           The store interval.
   latest, since=MS      Where no position is stored, start at the end, or at this Unix time, which
                         needs 64 bits.
   until-end             Set that option. When the call returns, the driver prints its `exit` line
@@ -206,6 +214,7 @@ from quorum_client import (
 ROLE, NODES, TOPIC, NAME = sys.argv[1:5]
 OPTIONS = {word: int(number or 1) for word, _, number in (o.partition("=") for o in sys.argv[5:])}
 PARTITIONS = OPTIONS.get("partitions", 1)
+HANDLER_CALLS = itertools.count(1)
 # Each event is set by the command of its name.
 COMMANDS: dict[str, asyncio.Event] = collections.defaultdict(asyncio.Event)
 # The words of each command that has arguments, or belongs to the role kv.
@@ -220,7 +229,24 @@ def number(shard: aio.Shard) -> int:
     return int(shard.table.get("n", b"0").split()[0])
 
 
+async def update(shard: aio.Shard, key: bytes, old: bytes | None, value: bytes) -> None:
+    try:
+        await shard.compare_and_set(key, old, value)
+    except ConflictError:
+        say("conflict", key.decode())
+
+
+async def reconcile(shard: aio.Shard) -> None:
+    for key, value in list(shard.table.items()):
+        if key.endswith(b"/db") and (words := value.split())[0] != words[1]:
+            visits = shard.table.get(own := b"%s/%d" % (key, shard.token))
+            await update(shard, own, visits, b"%d" % (int(visits or 0) + 1))
+            await update(shard, key, value, b"%s %s %d" % (words[0], words[0], shard.token))
+
+
 async def step(shard: aio.Shard) -> None:
+    if "reconcile" in OPTIONS:
+        return await reconcile(shard)
     if "poison" in shard.table:
         raise ValueError("the table has the key poison")
     if "oversized" in OPTIONS:
@@ -279,7 +305,6 @@ async def member(client: aio.Client) -> None:
 
 
 async def produce(client: aio.Client) -> None:
-    padding = " " + "x" * OPTIONS["pad"] if "pad" in OPTIONS else ""
     limit = {"batch_bytes_max": OPTIONS["batch-bytes"]} if "batch-bytes" in OPTIONS else {}
     window = asyncio.Semaphore(OPTIONS.get("window", 1))
 
@@ -295,8 +320,11 @@ async def produce(client: aio.Client) -> None:
     try:
         for i in itertools.count(1):
             await window.acquire()
+            value = f"{NAME} {i}".encode()
+            if "pad" in OPTIONS:
+                value += b" " + os.urandom(OPTIONS["pad"])
             try:
-                sent = await producer.send(TOPIC, f"{NAME} {i}{padding}", partition=i % PARTITIONS)
+                sent = await producer.send(TOPIC, value, partition=i % PARTITIONS)
             except QuorumError as error:
                 sent = asyncio.get_running_loop().create_future()
                 sent.set_exception(error)
@@ -313,10 +341,12 @@ async def handle(batch: aio.Batch) -> None:
     try:
         if b"hang" in values:
             await COMMANDS["return"].wait()
-        await asyncio.sleep(OPTIONS.get("pause", 0) / 1000)
+        await asyncio.sleep((OPTIONS.get("pause", 0) + OPTIONS.get("each", 0) * len(values)) / 1000)
     except asyncio.CancelledError:
         say("cancelled", batch.partition, batch.token)
         raise
+    if "flaky" in OPTIONS and next(HANDLER_CALLS) % OPTIONS["flaky"] == 0:
+        raise ValueError("the handler is flaky")
     say("handled", batch.partition, batch.token)
 
 
@@ -327,6 +357,7 @@ async def consume(client: aio.Client) -> None:
     await client.consume(
         TOPIC, f"{TOPIC}-group", handle, member=NAME, batch_records=OPTIONS.get("batch", 1000),
         start=start, until_end="until-end" in OPTIONS,
+        store_interval=OPTIONS.get("interval", 0) / 1000,
         on_error=lambda partition, error: say("failed", partition, error),
     )
 
@@ -493,6 +524,8 @@ async def obey(playing: asyncio.Task[None]) -> None:
     async for line in lines:
         if len(words := line.decode().split()) > 1 or ROLE == "kv":
             CALLS.put_nowait(words)
+        elif words == ["stop"]:
+            playing.cancel()
         else:
             COMMANDS[line.decode().strip()].set()
     playing.cancel()

@@ -87,6 +87,9 @@ class Driver:
     def thaw(self) -> None:
         self.process.send_signal(signal.SIGCONT)
 
+    def logged(self, text: str) -> list[str]:
+        return [line for line in self.errors().splitlines() if text in line]
+
     def leave(self) -> None:
         self.must_run = False
         self.process.stdin.close()

@@ -238,9 +238,9 @@ class Group:
     def fence(self, partition: int) -> None:
         self.ask("Log", "InitProducer", name="lead", topic=self.topic, partition=partition)
 
-    def described(self) -> dict[str, Any]:
+    def described(self, name: str = "") -> dict[str, Any]:
         """The members that the coordinator knows, by id."""
-        owners = self.ask("Lead", "DescribeOwners", topic=self.topic).owners
+        owners = self.ask("Lead", "DescribeOwners", topic=self.topic, name=name).owners
         return {member.member: member for member in owners.members}
 
     def ask(self, service: str, method: str, node: int | None = None, **fields: Any) -> Any:

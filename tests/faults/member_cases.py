@@ -1,6 +1,7 @@
 """Cases in which members come, go and fail, or in which the user's code fails."""
 
 import functools
+import os
 import re
 import time
 
@@ -98,10 +99,10 @@ def fenced_idle_owner(scene: Scene) -> None:
 def successor_has_the_whole_state(scene: Scene) -> None:
     config = {"cleanup.policy": "compact", "segment.bytes": "65536", "lead.standbys": "1"}
     group = scene.group(1, PATIENT | config)
-    group.put(0, {b"row%d" % row: bytes(1000) for row in range(500)})
+    group.put(0, {b"row%d" % row: os.urandom(1000) for row in range(500)})
 
     def is_compacted() -> bool:
-        group.put(0, {b"row0": bytes(70_000)})
+        group.put(0, {b"row0": os.urandom(70_000)})
         return any(answer.HasField("reset") for answer in group.read(0, earliest=True))
 
     group.wait("the log begins with a snapshot", is_compacted)
@@ -113,7 +114,7 @@ def successor_has_the_whole_state(scene: Scene) -> None:
         successor = group.join(f"next{n}")
         group.wait("it is the standby", lambda: any(
             one.standby for name, one in group.described().items() if name == successor.name))
-        group.put(0, {b"new%d-%d" % (n, row): bytes(1000) for row in range(500)})
+        group.put(0, {b"new%d-%d" % (n, row): os.urandom(1000) for row in range(500)})
         group.put(0, {b"row%d" % n: None, b"n": b"%d 0" % n})
         end(owner)
         group.shared_by(owner := successor)
@@ -228,8 +229,7 @@ def error_ends_the_member(scene: Scene) -> None:
 def refused_send(scene: Scene) -> None:
     """Nobody awaits the send, so the library must log its refusal. If that ends the shard, the next
     grant must wait, because it would fail in the same way."""
-    # Java's shards cannot stop at a failure.
-    for options in [[]] if "java" in scene.programs else [[], ["stop-at-failure"]]:
+    for options in [], ["stop-at-failure"]:
         group = scene.group(1)
         a = group.join("a", "oversized", *options)
         a.tell("count")

@@ -108,11 +108,12 @@ class Scene(unittest.TestCase):
         replicas: int = 3,
         language: str | None = None,
         topic: str | None = None,
+        prefix: str = "",
     ) -> Group:
         """Makes a topic, unless it has no partitions. The default cluster has no faults, and all
         runs share it. Without a `language`, the drivers take those of the run in turn."""
         programs = {language: self.programs[language]} if language else self.programs
-        topic = topic or f"{'-'.join(programs)}-{next(self._numbers)}"
+        topic = topic or f"{prefix}{'-'.join(programs)}-{next(self._numbers)}"
         if cluster is None:
             with self._starting_calm:
                 self._calm.start()

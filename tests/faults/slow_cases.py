@@ -1,5 +1,8 @@
 """Cases with a slow link. Each transfer must finish, and cross the link at most twice."""
 
+import base64
+import os
+
 from drivers import Driver
 from group import Group
 from network import SlowLink
@@ -34,7 +37,8 @@ def slow_link(scene: Scene) -> None:
     batches, size = 12, 450_000
     group, appended = scene.group(1), scene.group(1)
     for number in range(batches):
-        group.put(0, {b"%d" % number: b"x" * BATCH_BYTES})
+        # The tail prints the values, so they are random text.
+        group.put(0, {b"%d" % number: base64.b85encode(os.urandom(BATCH_BYTES))[:BATCH_BYTES]})
     group.put(0, {b"a": b"1", b"b": b"2"})
     rows = len(group.log(0))
     producer, uplink = _start(scene, appended, SLOW_KBIT, "produce", f"pad={size}")

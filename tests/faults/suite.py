@@ -14,8 +14,11 @@ from concurrent.futures import Future, ThreadPoolExecutor
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "integration/harness"))
 
+import advice_cases  # noqa: E402, F401
+import blocked_cases  # noqa: E402, F401
 import builds  # noqa: E402
 import consume_cases  # noqa: E402, F401
+import control_plane_cases  # noqa: E402, F401
 import generated_stubs  # noqa: E402
 import key_cases  # noqa: E402, F401
 import key_service_cases  # noqa: E402, F401
@@ -25,6 +28,7 @@ import machine_cases  # noqa: E402, F401
 import member_cases  # noqa: E402, F401
 import name_cases  # noqa: E402, F401
 import node_cases  # noqa: E402, F401
+import pace_cases  # noqa: E402, F401
 import reader_cases  # noqa: E402, F401
 import slow_cases  # noqa: E402, F401
 import storm  # noqa: E402

@@ -1,4 +1,4 @@
-// The driver of the fault suite for the Go library. driver.py describes its protocol.
+// The driver of the fault suite for the Go library. ../driver.py describes its protocol.
 //
 //	driver ROLE NODES TOPIC NAME [OPTION...]
 package main
@@ -8,11 +8,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
+	"crypto/rand"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"io"
 	"log/slog"
 	"maps"
 	"os"
@@ -21,6 +19,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	quorum "github.com/quorum-log/quorum/client/go"
@@ -75,7 +74,40 @@ func number(shard *quorum.Shard) int {
 
 var errPoison = errors.New("the table has the key poison")
 
+func update(ctx context.Context, shard *quorum.Shard, key string, old, value []byte) error {
+	_, err := shard.CompareAndSet(ctx, key, old, value)
+	if errors.Is(err, quorum.ErrConflict) {
+		say("conflict", key)
+		return nil
+	}
+	return err
+}
+
+func reconcile(ctx context.Context, shard *quorum.Shard) error {
+	token := shard.Token().Offset
+	for key, value := range shard.Table().State().Rows {
+		words := strings.Fields(string(value))
+		if !strings.HasSuffix(key, "/db") || words[0] == words[1] {
+			continue
+		}
+		own := fmt.Sprint(key, "/", token)
+		visits, _ := shard.Table().Get(own)
+		n, _ := strconv.Atoi(string(visits))
+		if err := update(ctx, shard, own, visits, fmt.Append(nil, n+1)); err != nil {
+			return err
+		}
+		done := fmt.Appendf(nil, "%s %s %d", words[0], words[0], token)
+		if err := update(ctx, shard, key, value, done); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func step(ctx context.Context, shard *quorum.Shard) error {
+	if has("reconcile") {
+		return reconcile(ctx, shard)
+	}
 	if _, poisoned := shard.Table().Get("poison"); poisoned {
 		return errPoison
 	}
@@ -156,11 +188,17 @@ func member(ctx context.Context, client *quorum.Client) error {
 	return client.LeadWith(ctx, topic, lead, work)
 }
 
-func produce(ctx context.Context, client *quorum.Client) error {
-	padding := ""
-	if has("pad") {
-		padding = " " + strings.Repeat("x", options["pad"])
+// numbered returns the value or the command with the number i.
+func numbered(i int) []byte {
+	if !has("pad") {
+		return fmt.Appendf(nil, "%s %d", name, i)
 	}
+	padding := make([]byte, options["pad"])
+	rand.Read(padding)
+	return fmt.Appendf(nil, "%s %d %s", name, i, padding)
+}
+
+func produce(ctx context.Context, client *quorum.Client) error {
 	await(ctx, counting)
 	producer, err := client.Producer(ctx, topic,
 		&quorum.ProducerOptions{BatchBytes: options["batch-bytes"]})
@@ -171,7 +209,7 @@ func produce(ctx context.Context, client *quorum.Client) error {
 	defer outcomes.Wait()
 	window := make(chan struct{}, options["window"])
 	for i := 1; ctx.Err() == nil; i++ {
-		record := quorum.Record{Value: fmt.Appendf(nil, "%s %d%s", name, i, padding)}
+		record := quorum.Record{Value: numbered(i)}
 		writer := producer.Partition(uint32(i % options["partitions"]))
 		report := func(committed quorum.Committed, err error) {
 			sayNumbered(i, err, "acked", i, committed.Partition, committed.Offset)
@@ -199,6 +237,8 @@ func sayNumbered(i int, err error, success ...any) {
 	}
 }
 
+var handlerCalls atomic.Int64
+
 func handle(ctx context.Context, batch quorum.Batch) error {
 	line, values := []any{"batch", batch.Partition, batch.Token.Offset}, map[string]bool{}
 	for _, entry := range batch.Entries {
@@ -207,9 +247,13 @@ func handle(ctx context.Context, batch quorum.Batch) error {
 	if say(line...); values["poison"] {
 		return errors.New("a value is poison")
 	}
-	if values["hang"] && !await(ctx, returning) || !await(ctx, time.After(millis("pause"))) {
+	pause := millis("pause") + millis("each")*time.Duration(len(batch.Entries))
+	if values["hang"] && !await(ctx, returning) || !await(ctx, time.After(pause)) {
 		say("cancelled", batch.Partition, batch.Token.Offset)
 		return ctx.Err()
+	}
+	if has("flaky") && handlerCalls.Add(1)%int64(options["flaky"]) == 0 {
+		return errors.New("the handler is flaky")
 	}
 	say("handled", batch.Partition, batch.Token.Offset)
 	return nil
@@ -217,7 +261,8 @@ func handle(ctx context.Context, batch quorum.Batch) error {
 
 func consume(ctx context.Context, client *quorum.Client) error {
 	o := &quorum.ConsumeOptions{Member: name, BatchRecords: options["batch"],
-		UntilEnd: has("until-end"), OnError: func(p uint32, err error) { say("failed", p, err) }}
+		StoreInterval: millis("interval"), UntilEnd: has("until-end"),
+		OnError: func(p uint32, err error) { say("failed", p, err) }}
 	if has("latest") {
 		o.Start = quorum.FromLatest()
 	} else if has("since") {
@@ -452,92 +497,6 @@ func outcomeOf(err error) string {
 	}
 }
 
-// history is a state that depends on each command, its place in the order and its time.
-type history struct {
-	Count int
-	// The number of the last command of each driver.
-	Last  map[string]int
-	CRC   uint32
-	bytes []byte
-}
-
-func (h *history) Apply(command []byte, now time.Time) any {
-	var from string
-	var i int
-	if fmt.Fscan(bytes.NewReader(command), &from, &i); i <= h.Last[from] {
-		panic(fmt.Sprintln("wrong state: a repeat of", from, i))
-	}
-	h.Count, h.Last[from] = h.Count+1, i
-	h.CRC = crc32.Update(h.CRC, crc32.IEEETable, fmt.Append(nil, from, i, now))
-	copy(h.bytes[int(h.CRC)%len(h.bytes):], command)
-	return h.Count
-}
-
-func (h *history) Snapshot() func(io.Writer) error {
-	captured := history{h.Count, maps.Clone(h.Last), h.CRC, bytes.Clone(h.bytes)}
-	return func(to io.Writer) error {
-		_, err := to.Write(captured.bytes)
-		return errors.Join(err, json.NewEncoder(to).Encode(captured))
-	}
-}
-
-func (h *history) Restore(from io.Reader) error {
-	_, err := io.ReadFull(from, h.bytes)
-	return errors.Join(err, json.NewDecoder(from).Decode(h))
-}
-
-// holdUpload lets a case kill a process in the middle of an upload.
-func holdUpload(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
-	invoke grpc.UnaryInvoker, callOptions ...grpc.CallOption,
-) error {
-	err := invoke(ctx, method, request, reply, conn, callOptions...)
-	stored, _ := reply.(*pb.UploadSnapshotResponse)
-	if stored.GetPosition() > 0 && has("hang") && !happened(returning) {
-		say("uploading", stored.GetPosition())
-		<-returning
-	}
-	return err
-}
-
-func propose(m *quorum.Machine, i int) {
-	command := fmt.Appendf(nil, "%s %d %s", name, i, strings.Repeat("x", options["pad"]))
-	if count, err := m.Propose(context.Background(), command); errors.Is(err, quorum.ErrResultLost) {
-		say("no-result", i)
-	} else {
-		sayNumbered(i, err, "applied", i, count)
-	}
-}
-
-func machine(ctx context.Context, client *quorum.Client) error {
-	state := &history{Last: map[string]int{}, bytes: make([]byte, options["state"])}
-	m, err := client.Machine(ctx, topic, 0, state,
-		&quorum.MachineOptions{SnapshotBytes: int64(options["state"])})
-	if err != nil {
-		return err
-	}
-	for i := 0; m.Err() == nil && await(ctx, time.After(20*time.Millisecond)); {
-		switch {
-		case happened(syncs):
-			if err := m.Sync(ctx); err != nil {
-				return err
-			}
-			m.View(func() {
-				say("synced", state.Count, crc32.Update(state.CRC, crc32.IEEETable, state.bytes))
-			})
-		case happened(bursts):
-			for range options["burst"] {
-				i++
-				propose(m, i)
-			}
-			say("burst", i)
-		case happened(counting):
-			i++
-			propose(m, i)
-		}
-	}
-	return m.Err()
-}
-
 func obey(stop context.CancelFunc) {
 	defer stop()
 	defer close(calls)
@@ -545,6 +504,8 @@ func obey(stop context.CancelFunc) {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		if event := events[lines.Text()]; event != nil && !happened(event) {
 			close(event)
+		} else if lines.Text() == "stop" {
+			stop()
 		} else if lines.Text() == "sync" {
 			syncs <- struct{}{}
 		} else if lines.Text() == "burst" {
