@@ -8,8 +8,8 @@ from collections.abc import Container
 from builds import HERE, JVM_FLAGS
 from generated_stubs import ROOT
 
-# The releases whose libraries have locks, but know no queue.
-RELEASES = {"0.6.0": "247e625", "0.7.0": "137e0a5"}
+# The releases whose libraries have locks. Those before 0.8.0 know no queue.
+RELEASES = {"0.6.0": "247e625", "0.7.0": "137e0a5", "0.8.0": "5f5cf77"}
 
 
 def _installed(script: str) -> str:

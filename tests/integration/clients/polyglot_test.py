@@ -323,9 +323,15 @@ class ReleasedExamplesTest(unittest.TestCase):
                 if left == 0 or "UNKNOWN: channel closed" not in str(error):
                     raise
 
-    def test_packages(self):
-        words = ["tests/releases/run.sh", "packages_test.py", QUORUMD, QUORUMCTL, client_python()]
+    def run_script(self, name):
+        words = ["tests/releases/run.sh", name, QUORUMD, QUORUMCTL, client_python()]
         subprocess.run(words, cwd=ROOT, check=True)
+
+    def test_packages(self):
+        self.run_script("packages_test.py")
+
+    def test_programs(self):
+        self.run_script("programs_test.py")
 
     def test_go(self):
         self.run_controllers("Go", "go")
