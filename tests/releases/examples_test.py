@@ -96,6 +96,12 @@ class CppTest(ExampleCase):
         self.append(self.topic, [{"value": b"v"}] * 500)
         self.assertIn("at the end: 500 records", self.output([*self.words, "500"]))
 
+    def test_consume(self):
+        CLUSTER.create_topic("orders")
+        CLUSTER.create_topic("billing", config=COMPACT)
+        self.append("orders", [{"value": b"coffee"}])
+        self.await_output([self.program, NODES], "charged coffee")
+
     def test_controller(self):
         CLUSTER.create_topic(self.topic)
         ControllerScenario(self, CLUSTER, self.topic, [self.program]).run()

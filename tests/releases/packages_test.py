@@ -213,13 +213,71 @@ class Examples:
         for old in leases.values():
             self.assertGreater(*((one.get("epoch", 0), one["token"]) for one in (new, old)))
 
+    def restored_orders(self, compacted: str) -> LocalCluster:
+        """Starts a node for this case alone, because other cases have the same topics."""
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        cluster = self.enterContext(LocalCluster(QUORUMD, folder, nodes=1, quorumctl=QUORUMCTL))
+        cluster.start()
+        for line in ("append --create orders:0 coffee", f"backup orders --to={folder}/backup",
+                     f"restore orders --from={folder}/backup --replace",
+                     f"topic create {compacted} --config=cleanup.policy=compact"):
+            cluster.ctl(line)
+        return cluster
+
+    def check_consumer(self, *words: object) -> None:
+        cluster = self.restored_orders("billing")
+        for order, following in ("coffee", "juice"), ("juice", "water"):
+            member = self.spawn(*words, cluster.addresses[1])
+            wait_until(order, lambda: order in member.output())
+            member.process.terminate()
+            member.end()
+            self.assertEqual(re.findall("coffee|juice", member.output()), [order])
+            cluster.ctl(f"append orders:0 {following}")
+
+    def check_pipeline(self, words: list[object], topics: list[str]) -> None:
+        """The second run resumes at the position that the first has saved."""
+        cluster = self.restored_orders("invoices")
+
+        def results() -> list[str]:
+            printed = cluster.ctl("tail invoices --until-end --linearizable -o raw")
+            return re.findall("coffee|juice", printed.lower())
+
+        for order, following in ("coffee", "juice"), ("juice", "water"):
+            member = self.spawn(*words, cluster.addresses[1], *topics)
+            wait_until(order, lambda: order in results(), pause=0.2)
+            self.stop(member)
+            cluster.ctl(f"append orders:0 {following}")
+        self.assertEqual(results(), ["coffee", "juice"])
+
+    @example("client/examples/go/consume")
+    def test_go_consume(self) -> None:
+        self.check_consumer(self.build("consume"))
+
+    @example("client/examples/go/pipeline")
+    def test_go_pipeline(self) -> None:
+        self.check_pipeline([self.build("pipeline")], ["orders", "invoices"])
+
+    @example("client/examples/python/consume.py")
+    def test_python_consume(self) -> None:
+        self.check_consumer(PYTHON, "-B", self.folder / "client/examples/python/consume.py")
+
+    @example("client/examples/python/pipeline.py")
+    def test_python_pipeline(self) -> None:
+        self.check_pipeline([PYTHON, "-B", self.folder / "client/examples/python/pipeline.py"], [])
+
+    @example("client/examples/java/consumer/Billing.java")
+    def test_java_consume(self) -> None:
+        self.check_consumer("java", "-XX:TieredStopAtLevel=1", "-cp", self.java_library(),
+                            self.folder / "client/examples/java/consumer/Billing.java")
+
     def java_library(self):
         if self.today:
             return self.output(ROOT / "tools/install/java_client.sh").strip()
-        self.output("mvn", "--batch-mode", "--quiet", "-Dmaven.test.skip", "-Dmaven.source.skip",
-                    "-DincludeScope=runtime", "package", "dependency:copy-dependencies",
-                    folder="client/java")
         target = self.folder / "client/java/target"
+        if not (target / "dependency").exists():
+            self.output("mvn", "--batch-mode", "--quiet", "-Dmaven.test.skip",
+                        "-Dmaven.source.skip", "-DincludeScope=runtime", "package",
+                        "dependency:copy-dependencies", folder="client/java")
         return f"{target}/*:{target}/dependency/*"
 
     @example("docs/clients/java.md")
