@@ -175,6 +175,11 @@ class Programs:
         """True from 0.7.0 on, which has format level 6."""
         return "undo" in self.verbs()
 
+    @property
+    def has_prefixes(self) -> bool:
+        """True from 0.9.0 on, which has format level 7."""
+        return "--by-prefix" in self.output("quorumctl topic create --help")
+
     def take_grant(self, topic: str) -> dict[str, int]:
         """Becomes the owner of a topic with one partition for a moment, and returns the grant."""
         names = ["epoch", "token", "producer_id", "producer_epoch"]

@@ -23,6 +23,7 @@ import generated_stubs
 import grpc
 import operations_document
 from key_data import PREFIX, KeyTopic, map_of
+from level_seven import LevelSeven
 from local_cluster import WAIT_SECONDS, wait_until
 from mixed_cluster import (
     BOOTSTRAP,
@@ -190,6 +191,7 @@ class UpgradeTest(unittest.TestCase):
         self.topics = {}
         self.grants = []
         self.putters = []
+        self.level_seven = None
         self.addCleanup(disconnect)
 
     def credentials(self, reader=False):
@@ -386,7 +388,30 @@ class UpgradeTest(unittest.TestCase):
             last = [value for _, value in self.table.records[-TABLE_KEYS:]]
             self.assertEqual(sorted(set(values) & set(last)), last)
 
+    def roll_forward_back_and_forward(self):
+        def check_level_seven(all_new=False):
+            if self.level_seven:
+                self.level_seven.check_is_refused(all_new)
+
+        level = self.level()
+        check_level_seven()
+        self.roll(self.new, "forward", NODES[:1])
+        self.check_keys_are_refused(all_new=False)
+        check_level_seven()
+        self.replace_disk(self.old, 3)
+        self.roll(self.new, "forward", NODES[1:])
+        check_level_seven(all_new=True)
+        self.roll(self.old, "back", NODES[:1])
+        check_level_seven()
+        self.replace_disk(self.new, 3)
+        self.roll(self.old, "back", NODES[1:], killed=2)
+        self.roll(self.new, "forward again", NODES[::-1], killed=1)
+        self.assertEqual(self.level(), level, "only cluster upgrade raises the level")
+        self.check_keys_are_refused(all_new=True)
+
     def test_no_acknowledged_record_is_lost(self):
+        if self.old.has_history and not self.old.has_prefixes:
+            self.level_seven = LevelSeven(self, self.old, self.new)
         if ROUND_TRIP_MS:
             self.enterContext(self.cluster.delayed_links(ROUND_TRIP_MS))
         with self.cluster:
@@ -395,16 +420,7 @@ class UpgradeTest(unittest.TestCase):
             self.work("old programs")
             if self.rolls:
                 level = self.level()
-                self.roll(self.new, "forward", NODES[:1])
-                self.check_keys_are_refused(all_new=False)
-                self.replace_disk(self.old, 3)
-                self.roll(self.new, "forward", NODES[1:])
-                self.roll(self.old, "back", NODES[:1])
-                self.replace_disk(self.new, 3)
-                self.roll(self.old, "back", NODES[1:], killed=2)
-                self.roll(self.new, "forward again", NODES[::-1], killed=1)
-                self.assertEqual(self.level(), level, "only cluster upgrade raises the level")
-                self.check_keys_are_refused(all_new=True)
+                self.roll_forward_back_and_forward()
             else:
                 level = None
                 self.cluster.kill([1])
@@ -415,6 +431,10 @@ class UpgradeTest(unittest.TestCase):
             self.work("cluster upgrade")
             if not self.putters:
                 self.start_keys(self.new)
+            if self.level_seven:
+                self.level_seven.store()
+                self.level_seven.check_old_quorumctl()
+                self.level_seven.check_is_stored()
             self.roll(self.new, "restarted", NODES[:1], killed=1)
             for client in self.clients:
                 if not isinstance(client, Reader):
@@ -433,6 +453,10 @@ class UpgradeTest(unittest.TestCase):
             raised = self.level() != level
             print(f"\n  format level {level or 0} to {self.level()}", end="")
             self.cluster.stop()
+            if self.level_seven:
+                self.cluster.start(self.new)
+                self.level_seven.check_is_stored()
+                self.cluster.stop()
             if not raised:
                 self.cluster.start(self.old)
                 self.check_records()
@@ -441,6 +465,8 @@ class UpgradeTest(unittest.TestCase):
         if raised:
             refused = self.old.run(shlex.join(["quorumd", *self.cluster.serve_words(1)]))
             self.assertEqual(refused.returncode, 4, "the old program refuses the new level")
+            if self.level_seven:
+                self.assertRegex(refused.stderr, "has format level 7.*Start a newer version")
         for node in NODES:
             self.new.output(f"quorumd verify --data-dir=node{node}")
         print()
