@@ -102,6 +102,9 @@ class DataCase(unittest.TestCase):
             self.assertEqual(part_of(found, wanted), wanted, command)
         for command, value in note.get("gets", {}).items():
             self.assertEqual(self.programs.insist(command), value, command)
+        for topic in note.get("protected", []):
+            self.assertIn("DELETION_PROTECTED",
+                          self.programs.run(f"quorumctl topic delete {topic}").stderr)
         for partition, text in note["snapshots"].items():
             self.programs.insist(f"quorumctl snapshot download {partition} --to=downloaded")
             self.assertEqual((self.folder / "downloaded").read_text(), text)
@@ -180,6 +183,9 @@ class DataCase(unittest.TestCase):
             self.assertEqual(part_of(topic.entries(), wanted), wanted)
             (changed,) = [entry for entry in recorded["entries"] if entry.get("key") == CHANGED]
             self.check_version_is_refused(topic, changed["version"])
+            for entry in wanted:
+                if "key" in entry:
+                    self.assertIn("entry", topic.call("Get", key=entry["key"]), entry)
 
     def check_restore(self, topic, source, name, values):
         self.ctl(f"verify {source}")

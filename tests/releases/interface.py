@@ -184,6 +184,20 @@ COMMANDS_OF_HISTORY = [
     "quorumctl undo flags web/color --since=1d --until=now --dry-run -o json",
     "quorumctl undo flags web/color --since=1d --until=now -o json",
 ]
+# The commands that 0.8.0 and 0.9.0 have added. They run before LATER_COMMANDS too.
+COMMANDS_OF_PREFIXES = [
+    "quorumctl append --create signups:0 ada -o json",
+    "quorumctl topic create mailer --config=cleanup.policy=compact -o json",
+    "quorumctl consume signups --group=mailer --until-end -o json",
+    "quorumctl lag signups --group=mailer -o json",
+    "quorumctl topic create tenants --keys --partitions=8 --by-prefix -o json",
+    "quorumctl put tenants acme/db1 small -o json",
+    "quorumctl get tenants acme/db1 -o json",
+    "quorumctl topic alter tenants --config=deletion.protection=true -o json",
+    "quorumctl topic delete tenants -o json",
+    "quorumctl topic alter tenants --config=deletion.protection=false -o json",
+    "quorumctl topic delete tenants -o json",
+]
 
 
 def server_flags(programs: Programs) -> list[str]:
@@ -324,6 +338,7 @@ def describe(programs: Programs) -> dict[str, Any]:
     commands += COMMANDS_OF_KEY_SERVICE if programs.has_key_service else []
     commands += COMMANDS_OF_COMMIT if programs.has_commit else []
     commands += COMMANDS_OF_HISTORY if programs.has_history else []
+    commands += COMMANDS_OF_PREFIXES if programs.has_prefixes else []
     commands += LATER_COMMANDS if programs.has_format_levels else []
     results, pages = cluster_facts(programs, commands)
     return {

@@ -16,7 +16,7 @@ from local_cluster import wait_until
 from mixed_cluster import Programs
 from stamped import Stamp, answer_of, connect, open_channel
 
-KEYS, LEASES = "config", "registry"
+KEYS, LEASES, TENANTS = "config", "registry", "tenants"
 PREFIX = "app/"
 CHANGED = PREFIX + "changed"
 STAMPED = "stamped"
@@ -94,8 +94,14 @@ class KeyRecorder:
         programs.insist(f"quorumctl topic create {KEYS} --keys --partitions=2 --replicas=3 "
                         "--config=segment.bytes=4096")
         programs.insist(f"quorumctl topic create {LEASES} --leases --replicas=3")
+        names = [KEYS, LEASES]
+        if programs.has_prefixes:
+            # All keys below PREFIX share a partition, where no other partitioner would find them.
+            programs.insist(f"quorumctl topic create {TENANTS} --keys --partitions=4 --replicas=3 "
+                            "--config=key.partitioner=prefix")
+            names.append(TENANTS)
         self._has_commit = programs.has_commit
-        self._topics = {name: KeyTopic(name) for name in (KEYS, LEASES)}
+        self._topics = {name: KeyTopic(name) for name in names}
         self._notes: dict[str, Any] = {name: {"watches": []} for name in self._topics}
         for topic in self._topics.values():
             for number in range(6):

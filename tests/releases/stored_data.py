@@ -14,6 +14,7 @@ data_test.py reads the notes. A note has these members:
   digests    a restore that the cluster must take for done, and one of another backup
   keys       the notes of key_data.py, by topic; only from format level 5 on
   history    commands, with the past writes that they print; only from format level 6 on
+  protected  topics that cannot be deleted; only from format level 7 on
   time       of the recording, in seconds since 1970
 """
 
@@ -78,6 +79,8 @@ class Recorder:
                 self._store_keys()
             if self._programs.has_history:
                 self._store_history()
+            if self._programs.has_prefixes:
+                self._store_protection()
             if self._programs.has_lead:
                 self._keep_series()
             if self._programs.has_format_levels:
@@ -281,6 +284,14 @@ class Recorder:
         commands = [f"quorumctl history past {key} -o json" for key in ("changed", "deleted")]
         self._note["history"] = {command: self._lines(command) for command in commands}
 
+    def _store_protection(self) -> None:
+        """One topic is created with the setting, and one gets it later."""
+        self._ctl("topic create guarded --config=deletion.protection=true")
+        self._append("guarded:0", "kept\n")
+        self._logs.append("guarded:0")
+        self._programs.insist("quorumctl topic alter past --config=deletion.protection=true")
+        self._note["protected"] = ["guarded", "past"]
+
     def _keep_merged_series(self) -> None:
         """Keeps the end of a pruned series, whose files are partly merged and partly linked."""
         self._ctl("topic create frequent --config=cleanup.policy=delete --config=retention.ms=-1")
@@ -354,8 +365,7 @@ class Recorder:
         self._ctl(f"backup {' '.join(names)} --to=backup")
         self._release.pack("backup", self._programs.folder, ["backup"])
         note = {"topics": names, "answers": answers, "snapshots": self._note["snapshots"]}
-        if self._keys:
-            note["keys"] = self._note["keys"]
+        note |= {name: self._note[name] for name in ("keys", "protected") if name in self._note}
         self._release.write("backup", note)
         if self._programs.has_growth:
             stream = self._programs.pipe(f"quorumctl backup {' '.join(names)} --to=-")
