@@ -210,8 +210,7 @@ func (k *consumer) checkTopics(ctx context.Context) *Error {
 			"record; follow it with a machine")
 	case policy == "compact" && history <= 0:
 		return invalid("the topic has cleanup.policy=compact and no history.ms, so compaction may " +
-			"remove a change before the group has read it; to keep a history, run: " +
-			commandLine("topic alter", "--config=history.ms=7d", k.topic))
+			"remove a change before the group has read it; set history.ms with quorumctl topic alter")
 	}
 	group, failure := k.client.describeForKeys(ctx, k.group)
 	if failure != nil && failure.Is(ErrNotFound) {

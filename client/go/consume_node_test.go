@@ -143,7 +143,7 @@ func TestConsumeRefusesTopicsThatDoNotFit(t *testing.T) {
 		{topic: "in", group: "plain", want: "needs cleanup.policy=compact"},
 		{topic: "in", group: "keys", want: "has key.partitioner"},
 		{topic: "in", group: "small", want: "quorumctl topic alter small --partitions=2 --force"},
-		{topic: "small", group: "keys", want: "run: quorumctl topic alter small --config=history.ms="},
+		{topic: "small", group: "keys", want: "; set history.ms with quorumctl topic alter"},
 		{"in", "g", quorum.ConsumeOptions{BatchRecords: -1}, "BatchRecords"},
 		{"in", "g", quorum.ConsumeOptions{StoreInterval: -1}, "StoreInterval"},
 		{"in", "g", quorum.ConsumeOptions{Start: quorum.FromOffset(3)}, "Start"},

@@ -109,13 +109,11 @@ std::optional<GroupFault> FindInputFault(const Topic& input, const std::string& 
   const bool has_history =
       absl::SimpleAtoi(SettingOf(input, "history.ms"), &history_ms) && history_ms > 0;
   if (!IsCompacted(input) || has_history) return std::nullopt;
-  return GroupFault{
-      input.name() +
-          " has cleanup.policy=compact and no history.ms, so a compaction may remove "
-          "a change before the group has read it",
-      absl::StrCat("follow its keys with ", QuorumctlCommand("watch", {input.name()}),
-                   ", or keep its changes for a day: ",
-                   QuorumctlCommand("topic alter", {input.name()}, "--config=history.ms=1d"))};
+  return GroupFault{input.name() +
+                        " has cleanup.policy=compact and no history.ms, so a compaction may remove "
+                        "a change before the group has read it",
+                    "set history.ms with quorumctl topic alter, or follow its keys with " +
+                        QuorumctlCommand("watch", {input.name()})};
 }
 
 std::optional<GroupFault> FindGroupFault(const Topic& group) {

@@ -171,8 +171,9 @@ TEST(ConsumerGroupTest, CompactedInput_NeedsAHistory) {
   Topic input;
   input.set_name("cfg");
   (*input.mutable_config())["cleanup.policy"] = "compact";
-  EXPECT_THAT(FindInputFault(input, "audit").value().advice,
-              testing::EndsWith("quorumctl topic alter cfg --config=history.ms=1d"));
+  EXPECT_EQ(
+      FindInputFault(input, "audit").value().advice,
+      "set history.ms with quorumctl topic alter, or follow its keys with quorumctl watch cfg");
   (*input.mutable_config())["history.ms"] = "0";
   EXPECT_TRUE(FindInputFault(input, "audit").has_value());
   (*input.mutable_config())["history.ms"] = "1000";

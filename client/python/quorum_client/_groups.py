@@ -59,10 +59,9 @@ def check_input(topic: Topic) -> None:
         )
     history = topic.config.get("history.ms", "")
     if is_compacted(topic) and not (history.isdecimal() and int(history) > 0):
-        alter = command("topic alter", [topic.name], "--config=history.ms=1d")
         raise invalid(
             f"{topic.name} has cleanup.policy=compact and no history.ms, so compaction may remove "
-            f"changes before they are consumed; to keep them for a day, run: {alter}"
+            "changes before they are consumed; set history.ms with quorumctl topic alter"
         )
 
 

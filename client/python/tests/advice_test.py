@@ -65,7 +65,9 @@ class AdviceTest(consume_test.WithGroup):
 
     def test_an_unfit_group_and_an_input_without_a_history(self) -> None:
         self.new_input(COMPACT)
-        self.shell(self.advice("history.ms"))
+        # A late paste of a command could shorten a longer history.
+        self.assertEqual(self.advice("set history.ms with quorumctl topic alter$"), "")
+        self.shell(f"quorumctl topic alter {self.topic} --config=history.ms=1d")
         self.group = self.client.create_topic(f"{self.group}-plain").name
         self.shell(self.advice("choose another name"))
         self.group, kv = "GROUP", self.client.kv(self.topic)

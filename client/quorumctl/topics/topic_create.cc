@@ -53,8 +53,8 @@ struct TopicCreate : Command {
           topic.replica_count(), Suggest("topic alter", {topic.name()}, {"--replicas=3"})));
     }
     if (keys && session.streams.err_is_terminal && spec.config.count("history.ms") == 0) {
-      session.Note("quorumctl: to be able to undo mistakes, run: " +
-                   Suggest("topic alter", {topic.name()}, {"--config=history.ms=1d"}));
+      session.Note(
+          "quorumctl: to be able to undo mistakes, set history.ms with quorumctl topic alter");
     }
     return session.Done(
         ToJson(topic),

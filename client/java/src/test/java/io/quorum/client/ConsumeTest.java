@@ -226,8 +226,7 @@ class ConsumeTest extends DevNodeFixture {
     assertRefused(topic, topic + "plain", "needs cleanup.policy=compact");
     assertRefused(topic, topic + "small", "--partitions=2");
     assertRefused(topic, topic + "hashed", "key.partitioner");
-    assertRefused(
-        topic + "small", topic + "hashed", "alter " + topic + "small --config=history.ms=");
+    assertRefused(topic + "small", topic + "hashed", "; set history.ms with quorumctl topic alter");
     assertThrows(IllegalArgumentException.class, () -> ConsumeOptions.builder().batchRecords(0));
     assertThrows(
         IllegalArgumentException.class, () -> ConsumeOptions.builder().start(Start.from(5)));

@@ -27,8 +27,7 @@ record ConsumerGroup(ClientCore client, String input, String name) {
         && topic.getConfigOrDefault("history.ms", "0").equals("0")) {
       throw unfit(
           "the input has cleanup.policy=compact without history.ms, and a snapshot is no sequence"
-              + " of events; to keep the changes of a day, run: "
-              + Advice.topicCommand("alter", input, "--config=history.ms=1d"));
+              + " of events; set history.ms with quorumctl topic alter");
     }
     TopicDescription group = describeGroup(topic);
     if (!policyOf(group).equals("compact")) {
