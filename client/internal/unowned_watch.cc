@@ -9,8 +9,8 @@ namespace quorum::client {
 namespace {
 
 constexpr Duration kUnownedLookPeriod = std::chrono::seconds(3);
-// The members of a large and healthy group together ask only once in this time.
-constexpr Duration kUnownedLookShare = std::chrono::milliseconds(500);
+// The members of a large group together ask only once in this time, except to confirm a suspicion.
+constexpr Duration kUnownedLookShare = std::chrono::milliseconds(250);
 
 }  // namespace
 
@@ -46,15 +46,20 @@ void UnownedWatch::OnAnswer(const Result<v1::DescribeOwnersResponse>& result) {
   }
   const v1::Owners& owners = result.value().owners();
   const auto& indexes = owners.unowned();
+  const MonoTime turn_at =
+      std::max<MonoTime>(due_at_, now + owners.members_size() * kUnownedLookShare);
   if (unowned_.has_value() &&
       std::find(indexes.begin(), indexes.end(), unowned_->index) != indexes.end()) {
+    // The answer before the warning must be fresh.
+    if (now - unowned_since_ >= MemberWaits::kBlockedAfter) due_at_ = turn_at;
     return;
   }
   EndWait();
   if (indexes.empty()) {
-    due_at_ = std::max<MonoTime>(due_at_, now + owners.members_size() * kUnownedLookShare);
+    due_at_ = turn_at;
     return;
   }
+  unowned_since_ = now;
   unowned_ = PartitionName{request_.topic(), owners.unowned(0)};
   waits_.Note(MemberWaits::Kind::kGrant, *unowned_,
               "the partition stays unowned; it may lack a leader, or its disks may be full", now);

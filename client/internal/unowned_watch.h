@@ -41,6 +41,7 @@ class UnownedWatch {
   std::weak_ptr<CallFlow> call_;
   MonoTime due_at_ = MonoTime::min();
   std::optional<PartitionName> unowned_;
+  MonoTime unowned_since_ = MonoTime::min();
 };
 
 }  // namespace quorum::client
