@@ -1,6 +1,7 @@
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
 import com.google.protobuf.ByteString;
+import com.google.protobuf.UnsafeByteOperations;
 import io.quorum.client.Committed;
 import io.quorum.client.NewRecord;
 import io.quorum.client.Producer;
@@ -9,15 +10,16 @@ import io.quorum.client.Writer;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Queue;
-import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
@@ -37,12 +39,18 @@ final class ClientLoad {
           .toList();
 
   private final AtomicInteger number = new AtomicInteger();
-  private final ByteString value;
+  private final int valueBytes;
 
   private ClientLoad(int valueBytes) {
-    var bytes = new byte[valueBytes];
-    new Random().nextBytes(bytes);
-    value = ByteString.copyFrom(bytes);
+    this.valueBytes = valueBytes;
+  }
+
+  private ByteString randomValue() {
+    var bytes = ByteBuffer.allocate(valueBytes + Long.BYTES);
+    while (bytes.position() < valueBytes) {
+      bytes.putLong(ThreadLocalRandom.current().nextLong());
+    }
+    return UnsafeByteOperations.unsafeWrap(bytes.array(), 0, valueBytes);
   }
 
   public static void main(String[] words) throws IOException {
@@ -90,7 +98,7 @@ final class ClientLoad {
     List<CompletableFuture<Committed>> sent = new ArrayList<>(records);
     for (int i = 0; i < records; i++) {
       ByteString key = KEYS.get(Math.floorMod(number.getAndIncrement(), KEYS.size()));
-      sent.add(writer.send(List.of(NewRecord.of(key, value))));
+      sent.add(writer.send(List.of(NewRecord.of(key, randomValue()))));
     }
     return CompletableFuture.allOf(sent.toArray(CompletableFuture<?>[]::new));
   }

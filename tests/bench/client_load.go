@@ -61,17 +61,18 @@ func shards(ctx context.Context) (putters []putter) {
 // measure counts the puts that end in the measured part. The longest one may also end after it.
 func measure(putters []putter, writers int, warmup, length time.Duration) map[string]any {
 	// The keys and the size of the value are those of workload.h.
-	keys, value := make([]string, 10_000), make([]byte, 256)
+	keys := make([]string, 10_000)
 	for i := range keys {
 		keys[i] = fmt.Sprintf("k%07d", i)
 	}
-	rand.Read(value)
 	var begun, over atomic.Bool
 	var running sync.WaitGroup
 	times, last := make([][]time.Duration, writers), make([]time.Duration, writers)
 	for w := range writers {
 		running.Go(func() {
 			for n := w; !over.Load(); n += writers {
+				value := make([]byte, 256)
+				rand.Read(value)
 				began := time.Now()
 				must(putters[w%len(putters)](context.Background(), keys[n%len(keys)], value))
 				if last[w] = time.Since(began); begun.Load() && !over.Load() {

@@ -8,7 +8,7 @@ import asyncio
 import itertools
 import json
 import math
-import os
+import random
 import sys
 import time
 from typing import Any
@@ -17,7 +17,7 @@ from quorum_client import aio
 
 # The keys are those of workload.h.
 KEYS = itertools.cycle([b"k%07d" % number for number in range(10_000)])
-NODES, VALUE = sys.argv[1], os.urandom(int(sys.argv[2]))
+NODES, VALUE_BYTES = sys.argv[1], int(sys.argv[2])
 
 
 class Load:
@@ -29,7 +29,8 @@ class Load:
 
     async def call(self, number: int) -> None:
         topic, partition = self.order["topic"], number % self.order["partitions"]
-        for sent in [await self.producer.send(topic, VALUE, key=next(KEYS), partition=partition)
+        for sent in [await self.producer.send(topic, random.randbytes(VALUE_BYTES),
+                                              key=next(KEYS), partition=partition)
                      for _ in range(self.order["records"])]:
             await sent
 

@@ -48,12 +48,15 @@ func partitions(client *quorum.Client) uint32 {
 // fill spreads so many records evenly over the partitions.
 func fill(records, valueBytes int) {
 	producer := must(connect().Producer(ctx, topic, &quorum.ProducerOptions{Timeout: time.Minute}))
-	value := make([]byte, valueBytes)
-	rand.Read(value)
-	hundred := slices.Repeat([]quorum.Record{{Value: value}}, 100)
-	for sent := 0; sent < records; sent += len(hundred) {
-		partition := uint32(sent/len(hundred)) % producer.Partitions()
-		producer.Partition(partition).Send(ctx, hundred[:min(len(hundred), records-sent)]...)
+	const batchRecords = 100
+	for sent := 0; sent < records; sent += batchRecords {
+		values := make([]byte, min(batchRecords, records-sent)*valueBytes)
+		rand.Read(values)
+		var batch []quorum.Record
+		for value := range slices.Chunk(values, valueBytes) {
+			batch = append(batch, quorum.Record{Value: value})
+		}
+		producer.Partition(uint32(sent/batchRecords)%producer.Partitions()).Send(ctx, batch...)
 	}
 	must(0, producer.Close(ctx))
 }

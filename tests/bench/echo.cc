@@ -16,7 +16,7 @@ class EchoCaller : public UnaryCaller<echo::Echo::Stub, echo::EchoMessage, echo:
   EchoCaller(const std::shared_ptr<grpc::Channel>& channel, Shape shape)
       : UnaryCaller(echo::Echo::NewStub(channel), kCallTimeMax),
         records_(shape.records),
-        payload_(ValueOf(shape.value_bytes * shape.records)) {}
+        payload_(RandomValue(shape.value_bytes * shape.records)) {}
 
   uint64_t records() const override { return records_; }
 

@@ -17,14 +17,13 @@ class PutCaller : public UnaryCaller<etcdserverpb::KV::Stub, etcdserverpb::PutRe
                                      etcdserverpb::PutResponse> {
  public:
   PutCaller(const std::shared_ptr<grpc::Channel>& channel, Duration time_max)
-      : UnaryCaller(etcdserverpb::KV::NewStub(channel), time_max),
-        value_(ValueOf(Shape().value_bytes)) {}
+      : UnaryCaller(etcdserverpb::KV::NewStub(channel), time_max) {}
 
   uint64_t records() const override { return 1; }
 
  private:
   void Fill(etcdserverpb::PutRequest* request) override {
-    if (request->value().empty()) request->set_value(value_);
+    request->set_value(RandomValue(Shape().value_bytes));
     request->set_key(KeyOf(number_++));
   }
   void Start(Async* async, grpc::ClientContext* context, const etcdserverpb::PutRequest* request,
@@ -36,7 +35,6 @@ class PutCaller : public UnaryCaller<etcdserverpb::KV::Stub, etcdserverpb::PutRe
     return grpc::Status(grpc::StatusCode::INTERNAL, "a put without a revision");
   }
 
-  const std::string value_;
   uint64_t number_ = 0;
 };
 

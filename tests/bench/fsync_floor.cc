@@ -14,7 +14,7 @@ SyncFloor MeasureSyncs(const Clock& clock, const std::string& folder, size_t byt
   const std::string path = absl::StrCat(folder, "/sync-floor.", getpid());
   const int file = open(path.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0600);
   PCHECK(file >= 0) << path;
-  const std::string block = ValueOf(bytes);
+  const std::string block = RandomValue(bytes);
   SyncFloor floor;
   const MonoTime began = clock.Now();
   while (floor.elapsed < time_max) {

@@ -35,17 +35,14 @@ class ProducerCaller : public Caller {
  public:
   ProducerCaller(std::shared_ptr<SharedProducer> shared, client::PartitionName partition,
                  Shape shape)
-      : shared_(std::move(shared)),
-        partition_(std::move(partition)),
-        shape_(shape),
-        value_(ValueOf(shape.value_bytes)) {}
+      : shared_(std::move(shared)), partition_(std::move(partition)), shape_(shape) {}
 
   void Call(Done done) override {
     done_ = std::move(done);
     client::AppendSpec spec{partition_, {}};
     spec.records.reserve(shape_.records);
     for (size_t i = 0; i < shape_.records; ++i) {
-      spec.records.push_back(client::RecordOf(KeyOf(number_++), value_));
+      spec.records.push_back(client::RecordOf(KeyOf(number_++), RandomValue(shape_.value_bytes)));
     }
     shared_->producer.Append(std::move(spec), [this](const client::AppendOutcome& outcome) {
       // The next call replaces done_.
@@ -60,7 +57,6 @@ class ProducerCaller : public Caller {
   const std::shared_ptr<SharedProducer> shared_;
   const client::PartitionName partition_;
   const Shape shape_;
-  const std::string value_;
   uint64_t number_ = 0;
   Done done_;
 };

@@ -12,10 +12,13 @@ namespace {
 
 using Records = google::protobuf::RepeatedPtrField<v1::Record>;
 
-// Makes the records at the first call. Later calls only change their keys.
-void FillRecords(Records* records, const Shape& shape, const std::string& value, uint64_t* number) {
-  while (records->size() < static_cast<int>(shape.records)) records->Add()->set_value(value);
-  for (v1::Record& record : *records) record.set_key(KeyOf((*number)++));
+// Makes the records at the first call. Later calls only change their keys and values.
+void FillRecords(Records* records, const Shape& shape, uint64_t* number) {
+  while (records->size() < static_cast<int>(shape.records)) records->Add();
+  for (v1::Record& record : *records) {
+    record.set_key(KeyOf((*number)++));
+    record.set_value(RandomValue(shape.value_bytes));
+  }
 }
 
 class AppendCaller
@@ -28,8 +31,7 @@ class AppendCaller
         topic_(topic),
         partition_(partition),
         shape_(shape),
-        producer_id_(producer_id),
-        value_(ValueOf(shape.value_bytes)) {}
+        producer_id_(producer_id) {}
 
   uint64_t records() const override { return shape_.records; }
 
@@ -37,7 +39,7 @@ class AppendCaller
   void Fill(v1::AppendRequest* request) override {
     request->set_topic(topic_);
     request->set_partition(partition_);
-    FillRecords(request->mutable_records(), shape_, value_, &number_);
+    FillRecords(request->mutable_records(), shape_, &number_);
     if (!producer_id_.has_value()) return;
     v1::ProducerStamp* producer = request->mutable_producer();
     producer->set_producer_id(*producer_id_);
@@ -62,7 +64,6 @@ class AppendCaller
   const std::optional<int64_t> producer_id_;
   // The sequence number of the next record.
   int64_t sequence_ = 0;
-  const std::string value_;
   uint64_t number_ = 0;
 };
 
@@ -74,8 +75,7 @@ class AppendBatchCaller
       : UnaryCaller(v1::LogService::NewStub(channel), time_max),
         topic_(topic),
         partitions_(std::move(partitions)),
-        shape_(shape),
-        value_(ValueOf(shape.value_bytes)) {}
+        shape_(shape) {}
 
   uint64_t records() const override { return shape_.records * partitions_.size(); }
 
@@ -89,7 +89,7 @@ class AppendBatchCaller
       }
     }
     for (auto& partition : *request->mutable_topics(0)->mutable_partitions()) {
-      FillRecords(partition.mutable_records(), shape_, value_, &number_);
+      FillRecords(partition.mutable_records(), shape_, &number_);
     }
   }
   void Start(Async* async, grpc::ClientContext* context, const v1::AppendBatchRequest* request,
@@ -113,7 +113,6 @@ class AppendBatchCaller
   const std::string topic_;
   const std::vector<uint32_t> partitions_;
   const Shape shape_;
-  const std::string value_;
   uint64_t number_ = 0;
 };
 

@@ -21,7 +21,8 @@ struct Shape {
 // endlessly. Any 10,000 consecutive numbers have different keys.
 std::string KeyOf(uint64_t number);
 
-// Random bytes, which cannot be compressed. They are the same at each call.
-std::string ValueOf(size_t bytes);
+// New random bytes at each call, so that a batch of values cannot be compressed. Any thread may
+// call it.
+std::string RandomValue(size_t bytes);
 
 }  // namespace quorum::bench

@@ -2,15 +2,19 @@
 
 from collections.abc import Mapping, Sequence
 
+import goodput
+import groups
+import streams
 from far_cases import FAR_CASES
-from goodput import SETTINGS
 from producer_cases import PRODUCER_CASES
 
 KEY_CASES = ("calls", "tls", "updates", "watchers", "many-watchers", "large", "batching")
 FAULT_CASES = ("failovers", "counter", "frozen-watch", "cut", "moved")
 CASES = {"far": FAR_CASES, "keys": KEY_CASES + FAULT_CASES,
          "outages": ("silence", "short-silence", "open-puts", "troubles"),
-         "goodput": tuple(SETTINGS), "producers": PRODUCER_CASES,
+         "goodput": tuple(goodput.CASES), "producers": PRODUCER_CASES,
+         "streams": tuple(streams.CASES), "groups": tuple(groups.CASES),
+         "tenants": ("control-plane",),
          "consumers": ("takeover", "silent-node", "backlog", "stuck"),
          "locks": ("turns", "far-turns", "order", "frozen-waiter", "old-clients", "waiters"),
          "history": ("history-calls", "history-idle", "history-watcher", "undo"),

@@ -286,13 +286,17 @@ class Peer(Cluster):
     def settings(self, load: Load) -> str:
         return ""
 
-    def load(self, load: Load, warmup: float, seconds: float) -> Run:
+    def order(self, line: str) -> Run:
+        """Returns the client's answer to a line."""
         if not self._client:
             command = [*self.client_command(), self.addresses(self.client_ports)]
             self._client = self.spawn(f"{self.name}-client", command, True)
-        self._client.say(f"{load.outstanding} {load.records} {load.rate} {warmup} {seconds} "
-                         f"{self.settings(load)}".strip())
-        result = self.follow(self._client)
+        self._client.say(line.strip())
+        return self.follow(self._client)
+
+    def load(self, load: Load, warmup: float, seconds: float) -> Run:
+        result = self.order(f"{load.outstanding} {load.records} {load.rate} {warmup} {seconds} "
+                            f"{self.settings(load)}")
         if not result["calls"] or result["errors"] >= 100:
             raise Failure(f"{self.name}: too many failed calls: {result['first_error']}")
         return result
@@ -374,6 +378,8 @@ class Kafka(Peer):
     # The client of the loads that leave the fsyncs to the kernel, which is Kafka's default.
     NO_FSYNC = "kafka-no-fsync"
     tuning = KafkaTuning()
+    # Further words NAME=VALUE for the producers.
+    more_settings = ""
     # broker.session.timeout.ms
     timeout_ms = 9000
 
@@ -418,7 +424,7 @@ class Kafka(Peer):
         flush_messages = 2**63 - 1 if load.client == self.NO_FSYNC else 1
         return (f"{load.partitions} {flush_messages} {self.tuning.fetchers} "
                 f"{self.tuning.producers} {producer} batch.size={batch_bytes} "
-                f"linger.ms={self.tuning.linger_ms}")
+                f"linger.ms={self.tuning.linger_ms} {self.more_settings}")
 
 
 PEERS: dict[str, Callable[[str, Path, Place], Peer]] = {"etcd": Etcd, "nats": Nats, "kafka": Kafka}

@@ -8,10 +8,11 @@ import contextlib
 import os
 import signal
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
+import backlogs
 import lead
 from clusters import NODES, Quorum
 from key_cluster import FLAGS, Case, KeyCluster, run_cases
@@ -159,6 +160,22 @@ def _case(setting: Setting, case: Case) -> None:
                 _measure(one, setting, call)
 
 
+def _renewals(case: Case) -> None:
+    """A holder renews its lease through a node that has little CPU time, and a flood of Gets."""
+    session = case.session
+    for shift, kind in enumerate(("leader", "follower")):
+        for side in session.turns(case.sides):
+            with case.started(side.name) as one:
+                backlogs.create(one, "t", "--keys")
+                backlogs.create(one, "t-locks", "--leases")
+                node = NODES[shift]
+                one.measure(kind, "t", "flooded-renew", node, one.cluster.nodes[node].pid,
+                            *((1, 2) if session.options.quick else (3, 7)))
+
+
+CASES: dict[str, Callable[[Case], None]] = {
+    **{name: partial(_case, setting) for name, setting in SETTINGS.items()}, "renewals": _renewals}
+
+
 def goodput(session: Session) -> None:
-    run_cases(session, "goodput",
-              {name: partial(_case, setting) for name, setting in SETTINGS.items()})
+    run_cases(session, "goodput", CASES)

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
+import values
 from clusters import NODES, Quorum
 from key_cluster import Case, KeyCluster, run_cases
 from keys import CALLED_KEYS, MANY_CALLERS, VALUE_BYTES, await_idle
@@ -36,8 +37,7 @@ def _timed(one: KeyCluster, line: str, keys: int = 0, value_bytes: int = 1) -> t
     """Runs quorumctl with so many keys as its input. Returns its costs and its output."""
     given, printed = one.cluster.folder / "given", one.cluster.folder / "printed"
     with given.open("w") as file:
-        file.writelines(f'{{"keyText":"k/{number:07}","valueText":"{number:0{value_bytes}}"}}\n'
-                        for number in range(keys))
+        file.writelines(values.json_lines(keys, value_bytes))
     began, peak = time.monotonic(), 0
     with given.open() as source, printed.open("w") as sink, subprocess.Popen(
             _command(one, line), stdin=source, stdout=sink, stderr=sink) as process:

@@ -17,9 +17,9 @@ ETCD_TTL = 2
 WAIT_SECONDS = 180
 
 
-def build_go(source: str, program: Path) -> None:
-    """Builds a program of one file with the library of this tree."""
-    words = ["go", "build", "-C", "client/go", "-o", program, Path.cwd() / source]
+def build_go(source: str, program: Path, tree: Path = Path()) -> None:
+    """Builds a program of one file with the library of a tree."""
+    words = ["go", "build", "-C", tree / "client/go", "-o", program, Path.cwd() / source]
     if subprocess.run([str(word) for word in words], check=False).returncode:
         raise Failure(f"{source} could not be built (above)")
 

@@ -61,8 +61,13 @@ def producer_command(session: Session, language: str, tree: Path, name: str) -> 
         python = _output("installing Python's packages", "tools/install/python_client_tools.sh")
         return ["env", f"PYTHONPATH={tree}/client/python", python.decode().strip(), "-B",
                 "tests/bench/client_load.py"]
+    return java_command(tree, built, "ClientLoad")
+
+
+def java_command(tree: Path, built: Path, name: str) -> list[object]:
+    """Compiles a class of tests/bench into the folder `built`."""
     jars = _output("building the Java library",
                    tree / "tools/install/java_client.sh").decode().strip()
-    _output("building ClientLoad", "javac", "-proc:none", "-cp", jars, "-d", built,
-            "tests/bench/ClientLoad.java", "tests/bench/peers/kafka/Loop.java")
-    return ["java", "-cp", f"{built}:{jars}", "ClientLoad"]
+    _output(f"building {name}", "javac", "-proc:none", "-cp", jars, "-d", built,
+            f"tests/bench/{name}.java", "tests/bench/peers/kafka/Loop.java")
+    return ["java", "-cp", f"{built}:{jars}", name]

@@ -18,6 +18,7 @@ import consumers
 import disks
 import far
 import goodput
+import groups
 import history
 import instructions
 import keys
@@ -32,6 +33,8 @@ import replays
 import report
 import results
 import runs
+import streams
+import tenants
 import writers
 from clusters import PEERS, Place, Programs, require_free_ports
 from processes import Failure, Run
@@ -49,6 +52,7 @@ RUNS = {
     "replays": replays.replays, "backups": backups.backups, "leases": leases.leases,
     "disks": disks.disks, "outages": outages.outages, "history": history.history,
     "consumers": consumers.consumers, "locks": lock_turns.locks, "goodput": goodput.goodput,
+    "streams": streams.streams, "groups": groups.groups, "tenants": tenants.tenants,
 }
 # The other runs have clients of their own.
 GENERATOR_RUNS = {"writers", "load", "pair", "kills", "many", "instructions", "syncs", "relayed",
@@ -57,7 +61,7 @@ GENERATOR_RUNS = {"writers", "load", "pair", "kills", "many", "instructions", "s
 PEERS_OF = {"load": PEERS, "syncs": PEERS, "kills": PEERS, "lead": ("etcd",),
             "writers": PEERS, "far": ("etcd", "nats"),
             "keys": ("etcd",), "leases": ("etcd",), "outages": ("etcd",), "locks": ("etcd",),
-            "consumers": ("nats",)}
+            "consumers": ("nats",), "streams": ("kafka",), "tenants": ("etcd",)}
 
 
 def _output(*command: object) -> str:
@@ -99,7 +103,8 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
         folders.append(Path(folder))
         sides.append(Programs("against", _program("service/server/quorumd", Path(folder)),
                               (options.against_generator or generator).resolve()))
-    if "producers" in options.runs or "keys" in options.runs and "cut" in options.cases:
+    if ({"producers", "streams", "groups"} & set(options.runs)
+            or "keys" in options.runs and "cut" in options.cases):
         sides = [replace(side, quorumctl=_program("client/quorumctl/quorumctl", folder))
                  for side, folder in zip(sides, folders, strict=True)]
     return sides
@@ -184,6 +189,11 @@ def _save(measured: list[Run]) -> None:
         print(f"dev: saved in {path}", file=sys.stderr)
 
 
+def _save_only(measured: list[Run], names: list[str]) -> None:
+    PAGE.write_text(pages.fill_only(PAGE.read_text("utf-8"), measured, names), "utf-8")
+    print(f"dev: saved in {PAGE}", file=sys.stderr)
+
+
 def main() -> int:
     options = flags.parse(sys.argv[1:])
     for number in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM):
@@ -196,6 +206,8 @@ def main() -> int:
         print(report.render(report.sections(measured)), end="")
         if options.save:
             _save(measured)
+        if options.save_only:
+            _save_only(measured, options.save_only)
         if failures:
             failures.append(f"measure the missing rows with --results={options.results}")
     except (Failure, OSError) as failure:

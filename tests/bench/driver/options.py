@@ -18,7 +18,7 @@ from troubles import TROUBLES
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = tuple(page_rows.RUNS)
 OTHER_RUNS = ("load", "syncs", "instructions", "lead", "tables", "relayed", "overload", "replays",
-              "backups", "disks", "outages", "history")
+              "backups", "disks", "outages", "history", "groups")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # Each saved figure is the median of at least so many rounds.
 SAVED_ROUNDS_MIN = 3
@@ -140,16 +140,17 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--calls", type=_names(CALLS), default=",".join(CALLS), metavar="LIST",
         help="those of goodput (default %(default)s)")
     add("--libraries", type=_names(list(LIBRARIES)), default=",".join(LIBRARIES), metavar="LIST",
-        help="those of producers (default %(default)s)")
+        help="those of producers; without java, streams reads only in Go (default %(default)s)")
     add("--records", type=_whole(10_000, 10**8), metavar="N",
-        help="the backlog of consumers; stuck also has ten times as many (default 1000000)")
+        help="the backlog of consumers, streams and groups; stuck also has ten times as many "
+             "(default 1000000)")
     add("--troubles", type=_names(list(TROUBLES)), default=",".join(TROUBLES), metavar="LIST",
         help="those of outages, which run at the same time (default %(default)s)")
     add("--trouble-seconds", type=_seconds, metavar="S",
         help="their time in all rounds together (default 600)")
     add("--partitions", type=_whole(1, 9999), default=1000, metavar="N",
-        help="partitions of the cold start of replays, and of the idle cases of "
-        "leases and history (default 1000)")
+        help="partitions of the cold start of replays, of many-partitions, and of the idle cases "
+        "of leases and history (default 1000)")
     add("--keys", type=_whole(1000, 2_000_000), metavar="N",
         help="keys of the Gets in keys, whose lists have a tenth, and of the "
         "largest undo in history (default 1000000)")
@@ -181,8 +182,8 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         help="quorum_bench (default: that of --bin, or else of bazel-bin)")
     add("--against", metavar="COMMIT|DIR",
         help="another quorumd for writers, kills, many, overload, instructions, far, disks, keys, "
-        "leases, outages, goodput, replays and --load. In locks and producers, it gets the "
-        "libraries of its commit. Its figures are never saved")
+        "leases, outages, goodput, replays and --load. In locks, producers, streams and groups, it "
+        "gets the libraries of its commit. Its figures are never saved")
     add("--against-generator", type=Path, metavar="FILE",
         help="another quorum_bench for that side, to compare two clients")
     add("--quorumd", type=str.split, default=[], metavar="FLAGS",
@@ -197,7 +198,12 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     add("--save", action="store_true",
         help="also writes the chart and all tables of docs/benchmarks.md and README.md. It writes "
              "nothing while --results lacks one of their figures")
+    add("--save-only", type=_names(list(page_rows.TABLES)), metavar="LIST",
+        help="with --report, writes only these tables of docs/benchmarks.md, each with a note on "
+             f"its build and machine: {', '.join(page_rows.TABLES)}")
     options = parser.parse_args(arguments)
+    if options.save_only and (options.save or not options.report):
+        parser.error("--save-only needs --report, and does not go with --save")
     if options.report and not options.results:
         parser.error("--report needs --results=FILE")
     if options.load and (options.runs or options.save):

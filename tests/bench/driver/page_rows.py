@@ -11,7 +11,9 @@ from writers import BATCHES, CROWD, ONE, SPREAD
 
 RUNS = {"writers": (), "kills": (), "many": (), "producers": ("near-deep", "far-paced"),
         "far": ("hot", "open", "traffic"), "keys": ("calls",), "leases": ("locks", "import"),
-        "consumers": ("takeover", "backlog"), "locks": ("turns",), "goodput": ("fast-disks",)}
+        "consumers": ("takeover", "backlog"), "locks": ("turns",), "goodput": ("fast-disks",),
+        "streams": ("events", "random", "event-bytes", "one-backlog", "wide-backlog"),
+        "tenants": ()}
 # Kafka's producer batches concurrent records. The other peers get a request for each.
 UNBATCHED, BATCHED = ("etcd", "nats"), ("kafka", Kafka.NO_FSYNC)
 ETCD, KAFKA, ALL = ("etcd",), ("kafka",), UNBATCHED + BATCHED
@@ -73,6 +75,26 @@ TABLES = {
             digits=1),
         Row("`kill -9` of a member to its successor's first batches, ms", "ms",
             {"run": "takeover"})],
+    "events": [
+        *(Row(label, RATE, {"part": part}, KAFKA, theirs={"part": part, "codec": codec})
+          for label, part, codec in (("events, records/s; Kafka with lz4", "events", "lz4"),
+                                     ("… Kafka with zstd", "events", "zstd"),
+                                     ("random values, records/s", "random", "none"))),
+        Row("bytes of an event on one disk; Kafka with zstd", "disk", {"run": "bytes"}, KAFKA),
+        Row("… written by all nodes", "written", {"run": "bytes"}, KAFKA)],
+    "backlogs": [
+        Row(label.replace("WHERE", where), RATE, {"part": part, "run": kind}, KAFKA,
+            theirs={"part": part, "run": theirs})
+        for part, where in (("one-backlog", "1 partition"), ("wide-backlog", "12 partitions"))
+        for label, kind, theirs in (
+            ("WHERE, Go, a commit for each batch, records/s", "go", "group"),
+            ("… a commit each second", "go_interval", "group_interval"),
+            ("… the same in Java", "java_interval", "group_interval"),
+            ("… Go's tail, without a group", "tail", "group_interval"))],
+    "tenants": [
+        Row("a write of the API to the owner's committed status, p50 ms", "status_ms",
+            {"run": "status"}, ETCD, 2),
+        Row("two Puts in a row, p50 ms", "two_puts_ms", {"run": "status"}, ETCD, 2)],
     "keys": [
         Row("Puts/s, 1 caller", RATE, {"run": "put_1"}, ETCD), _PUTS,
         Row("Gets/s, 1 caller", RATE, {"run": "get_1"}, ETCD),

@@ -1,11 +1,12 @@
 """Puts the measured tables into the pages, each between its two markers. All other text stays.
 
-Either all tables are replaced or none, so that no old row stands among new ones.
+Either all tables are replaced or none, so that no old row stands among new ones. The exception is
+a table that is saved alone, which therefore names its own build and machine.
 """
 
 import re
 import textwrap
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from clusters import PEERS
 from options import SAVED_ROUNDS_MIN
@@ -16,6 +17,8 @@ from tables import NAMES, RATE, cell, marked, median, table
 END = "<!-- end -->"
 # These flags select what is measured, and do not change how.
 _SELECTION = r" --(against|runs|cases|systems|writers-on|libraries)[= ]\S+"
+# A section whose end marker is lost must not take the next section with it.
+_SECTION = re.compile(rf"(?s)(<!-- measured: (\w+) -->)(?:(?!<!-- measured: ).)*?{END}")
 
 
 def _group(runs: Sequence[Run], row: Row, system: str) -> list[Run]:
@@ -24,10 +27,10 @@ def _group(runs: Sequence[Run], row: Row, system: str) -> list[Run]:
             and wanted.items() <= (run | run.get("load", {})).items()]
 
 
-def _gaps(runs: Sequence[Run]) -> Iterator[str]:
-    for name, rows in TABLES.items():
+def _gaps(runs: Sequence[Run], names: Iterable[str]) -> Iterator[str]:
+    for name in names:
         rounds = 1 if name == "goodput" else SAVED_ROUNDS_MIN
-        for row in rows:
+        for row in TABLES[name]:
             for system in ("quorum", *row.peers):
                 if (count := len(_group(runs, row, system))) < rounds:
                     yield f"{name}: {NAMES[system]} has {count} of {rounds} rounds for {row.ours}"
@@ -75,7 +78,7 @@ def _setup(runs: Sequence[Run]) -> list[str]:
     (_, machine, command), = setups
     versions = {name: text.split()[0] for one in facts for name, text in one["versions"].items()}
     systems = ", ".join(f"{NAMES[name]} {versions[name]}" for name in ("quorum", *PEERS))
-    return textwrap.wrap(f"`{command}` measured all figures, with {systems}, on {machine}.", 140,
+    return textwrap.wrap(f"`{command}` measured the figures, with {systems}, on {machine}.", 140,
                          break_on_hyphens=False)
 
 
@@ -89,15 +92,42 @@ def _warmup(runs: Sequence[Run]) -> list[str]:
 
 def fill(pages: Sequence[str], runs: Sequence[Run]) -> list[str]:
     """Returns the new text of each page."""
-    if gaps := list(dict.fromkeys(_gaps(runs))):
+    if gaps := list(dict.fromkeys(_gaps(runs, TABLES))):
         raise Failure("\n  ".join(["nothing is saved, because figures are missing. Measure them "
                                    "with --save, --runs and the same --results:", *gaps]))
     sections = {name: _table(runs, rows) for name, rows in TABLES.items()}
     sections |= {"summary": _summary(runs), "setup": _setup(runs), "warmup": _warmup(runs)}
-    # A section whose end marker is lost must not take the next section with it.
-    pattern = re.compile(rf"(?s)(<!-- measured: (\w+) -->)(?:(?!<!-- measured: ).)*?{END}")
-    if wrong := {name for page in pages for _, name in pattern.findall(page)} ^ set(sections):
+    if wrong := {name for page in pages for _, name in _SECTION.findall(page)} ^ set(sections):
         raise Failure(f"nothing is saved, because the markers of {', '.join(sorted(wrong))} are "
                       "missing or unknown. Correct them, and use --results, --report and --save")
-    return [pattern.sub(lambda found: "\n".join([found[1], "", *sections[found[2]], "", END]), page)
-            for page in pages]
+    return [_replace(page, sections) for page in pages]
+
+
+def _replace(page: str, sections: dict[str, list[str]]) -> str:
+    return _SECTION.sub(lambda found: "\n".join([found[1], "", *sections[found[2]], "", END])
+                        if found[2] in sections else found[0], page)
+
+
+def _note(runs: Sequence[Run], rows: Sequence[Row]) -> list[str]:
+    used = [run for row in rows for system in ("quorum", *row.peers)
+            for run in _group(runs, row, system)]
+    machines = {run["facts"]["machine"] for run in used}
+    builds = dict.fromkeys((NAMES[run["system"]], run["facts"]["versions"][
+        run["system"].removesuffix("-no-fsync")]) for run in used)
+    if len(machines) > 1 or len(builds) > len(dict(builds.keys())):
+        raise Failure("nothing is saved, because the rows are from different builds or machines: "
+                      f"{[*builds, *machines]}. Measure them with a new --results")
+    systems = " and ".join(f"{name} {version.split()[0]}" for name, version in builds)
+    return textwrap.wrap(f"This table is from a later run, with {systems}, on {machines.pop()}.",
+                         140, break_on_hyphens=False)
+
+
+def fill_only(page: str, runs: Sequence[Run], names: Sequence[str]) -> str:
+    """Returns the page with only these tables replaced."""
+    if gaps := list(dict.fromkeys(_gaps(runs, names))):
+        raise Failure("\n  ".join(["nothing is saved, because figures are missing:", *gaps]))
+    if lost := set(names) - {name for _, name in _SECTION.findall(page)}:
+        raise Failure(f"nothing is saved, because the markers of {', '.join(sorted(lost))} are "
+                      "missing")
+    return _replace(page, {name: [*_table(runs, TABLES[name]), "", *_note(runs, TABLES[name])]
+                           for name in names})

@@ -56,6 +56,24 @@ class SaveTest(unittest.TestCase):
         self.assertEqual(pages.fill([PAGE], [first, *others]), pages.fill([PAGE], measured()))
 
 
+class SaveOnlyTest(unittest.TestCase):
+    def setUp(self):
+        self.runs = [run for run in measured() if run.get("run") == "status"]
+
+    def test_one_table_needs_only_its_runs_and_names_their_build(self):
+        page = pages.fill_only(PAGE, self.runs, ["tenants"])
+        self.assertEqual(page.count("stale"), PAGE.count("stale") - 1)
+        self.assertIn("with Quorum 1.0 and etcd 3.7, on", page)
+
+    def test_missing_rounds_a_lost_marker_and_two_builds_are_refused(self):
+        first, *others = self.runs
+        older = first | {"facts": first["facts"] | {"versions": {"quorum": "1.0 (commit 0123abc)"}}}
+        for page, runs, text in ((PAGE, others, "2 of 3 rounds"), ("", self.runs, "markers of"),
+                                 (PAGE, [older, *others], "different builds")):
+            with self.assertRaisesRegex(Failure, text):
+                pages.fill_only(page, runs, ["tenants"])
+
+
 class RefusalTest(unittest.TestCase):
     def test_each_figure_needs_its_rounds_and_its_peers(self):
         with self.assertRaisesRegex(Failure, "Quorum has 2 of 3 rounds"):

@@ -109,6 +109,11 @@ def read_bytes(pid: int) -> int:
     return _fields(Path(f"/proc/{pid}/io"))["read_bytes"]
 
 
+def written_bytes(pid: int) -> int:
+    """The bytes that a process has made the kernel write to a disk."""
+    return _fields(Path(f"/proc/{pid}/io"))["write_bytes"]
+
+
 def sent_bytes(pid: int) -> int:
     """The bytes that a process has passed to write(2), also for sockets."""
     return _fields(Path(f"/proc/{pid}/io"))["wchar"]

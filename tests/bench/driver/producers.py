@@ -14,6 +14,7 @@ from datetime import UTC, datetime
 import clients
 import lead
 import libraries
+import values
 from clusters import Cluster, Load, Quorum
 from far_clusters import PORTS_EACH, Delays, FarQuorum
 from processes import Failure, Process, Run
@@ -169,8 +170,7 @@ class Bench:
         with self.clusters(RTT_MS, []) as clusters:
             for cluster in clusters:
                 self.create(cluster, "keys", "--keys --config=history.ms=1d")
-                (cluster.folder / "lines").write_text("".join(
-                    f'{{"keyText":"k/{number}","valueText":"v"}}\n' for number in range(keys)))
+                (cluster.folder / "lines").write_text("".join(values.json_lines(keys, 1)))
                 _quorumctl(cluster, "import keys")
             for cluster in self.session.turns(clusters):
                 since = datetime.now(UTC).isoformat(timespec="milliseconds")

@@ -3,6 +3,7 @@
 import textwrap
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 
 import report_consumers
 import report_disk
@@ -12,6 +13,7 @@ import report_history
 import report_keys
 import report_log
 import report_producers
+import report_ratios
 from cases import CASES
 from processes import Run
 from tables import (
@@ -122,9 +124,18 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("history", "History", "history-calls history-idle history-watcher", report_history.costs),
     ("undo", "Undo", "undo", report_history.undo),
     ("goodput", "Overload", " ".join(CASES["goodput"]), report_goodput.lines),
+    ("renewals", "Renewals beside a flood", "renewals",
+     partial(report_ratios.lines, report_ratios.RENEWALS)),
     ("producers", "Producers", " ".join(CASES["producers"]), report_producers.lines),
     ("gains", "Ratios of the producers", " ".join(CASES["producers"]), report_producers.ratios),
     ("consumers", "Consumers", " ".join(CASES["consumers"]), report_consumers.lines),
+    ("streams", "Events and backlogs", " ".join(CASES["streams"]),
+     partial(report_ratios.lines, report_ratios.STREAMS)),
+    ("kafka", "Kafka's producer", "events random event-bytes", report_ratios.kafka),
+    ("groups", "Consumer groups", " ".join(CASES["groups"]),
+     partial(report_ratios.lines, report_ratios.GROUPS)),
+    ("tenants", "A control plane", "control-plane",
+     partial(report_ratios.lines, report_ratios.TENANTS)),
     ("instructions", "Instructions of an append", "instructions", _instructions),
     ("syncs", "Syncs before the answer", "syncs", _syncs),
 ]

@@ -1,21 +1,19 @@
-// Quorum's Go client in the runs `far`, `disks` and `producers` of ./dev bench. It shares
-// loop.Serve with the peers' client.
+// Quorum's Go client in the runs `far`, `disks`, `producers` and `streams` of ./dev bench. It
+// shares loop.Serve with the peers' client.
 //
-//	far_load HOST:PORT,... VALUE_BYTES
+//	far_load HOST:PORT,... (VALUE_BYTES | FILE_OF_VALUES)
 //
 // With one address, all calls go to that node. The client of a load is "append" for unary calls,
-// "go-producer", "go-shard", or "read" for linearizable reads of one record. Only a producer takes
-// several records in a call.
+// "go-producer", "go-shard", or "read" for linearizable reads of one record. Only the first two
+// take several records in a call.
 package main
 
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"log"
 	"os"
-	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -31,7 +29,7 @@ import (
 var (
 	keys   [10_000][]byte
 	number atomic.Int64
-	value  []byte
+	value  func() []byte
 	ctx    = context.Background()
 )
 
@@ -46,9 +44,12 @@ func must[T any](value T, err error) T {
 
 func appender(client *quorum.Client, topic string, partition uint32) loop.Write {
 	stub := quorumv1.NewLogServiceClient(client.Conn())
-	return func(int) error {
-		_, err := stub.Append(ctx, &quorumv1.AppendRequest{Topic: topic, Partition: &partition,
-			Records: []*quorumv1.Record{{Key: nextKey(), Value: value}}})
+	return func(records int) error {
+		request := &quorumv1.AppendRequest{Topic: topic, Partition: &partition}
+		for range records {
+			request.Records = append(request.Records, &quorumv1.Record{Key: nextKey(), Value: value()})
+		}
+		_, err := stub.Append(ctx, request)
 		return err
 	}
 }
@@ -57,7 +58,7 @@ func sender(writer *quorum.Writer) loop.Write {
 	return func(records int) (err error) {
 		sent := make([]*quorum.Pending, records)
 		for i := range sent {
-			sent[i] = writer.Send(ctx, quorum.Record{Key: nextKey(), Value: value})
+			sent[i] = writer.Send(ctx, quorum.Record{Key: nextKey(), Value: value()})
 		}
 		for _, pending := range sent {
 			_, failure := pending.Wait(ctx)
@@ -69,7 +70,7 @@ func sender(writer *quorum.Writer) loop.Write {
 
 func putter(shard *quorum.Shard) loop.Write {
 	return func(int) error {
-		_, err := shard.Put(ctx, string(nextKey()), value)
+		_, err := shard.Put(ctx, string(nextKey()), value())
 		return err
 	}
 }
@@ -118,15 +119,14 @@ func open(client *quorum.Client, target loop.Target) []loop.Write {
 
 func main() {
 	if len(os.Args) != 3 {
-		log.Fatal("usage: far_load HOST:PORT,... VALUE_BYTES")
+		log.Fatal("usage: far_load HOST:PORT,... (VALUE_BYTES | FILE_OF_VALUES)")
 	}
 	var options []grpc.DialOption
 	if !strings.Contains(os.Args[1], ",") {
 		options = append(options, quorum.WithDirect())
 	}
 	client := must(quorum.Connect(ctx, os.Args[1], options...))
-	value = make([]byte, must(strconv.Atoi(os.Args[2])))
-	rand.Read(value)
+	value = must(loop.Values(os.Args[2]))
 	for i := range keys {
 		keys[i] = fmt.Appendf(nil, "k%07d", i)
 	}

@@ -36,12 +36,12 @@ func (e etcdStore) transfer(ctx context.Context, to store) error {
 
 func (e etcdStore) put(ctx context.Context, keys ...string) (err error) {
 	if len(keys) == 1 {
-		_, err = e.client.Put(ctx, keys[0], string(value))
+		_, err = e.client.Put(ctx, keys[0], string(nextValue()))
 		return err
 	}
 	var puts []clientv3.Op
 	for _, key := range keys {
-		puts = append(puts, clientv3.OpPut(key, string(value)))
+		puts = append(puts, clientv3.OpPut(key, string(nextValue())))
 	}
 	_, err = e.client.Txn(ctx).Then(puts...).Commit()
 	return err
@@ -57,7 +57,7 @@ func (e etcdStore) get(ctx context.Context, key string) (string, error) {
 
 func (e etcdStore) putIf(ctx context.Context, key, version string) (string, error) {
 	same := clientv3.Compare(clientv3.ModRevision(key), "=", must(strconv.ParseInt(version, 10, 64)))
-	answer, err := e.client.Txn(ctx).If(same).Then(clientv3.OpPut(key, string(value))).Commit()
+	answer, err := e.client.Txn(ctx).If(same).Then(clientv3.OpPut(key, string(nextValue()))).Commit()
 	if err != nil {
 		return "", err
 	}

@@ -6,10 +6,10 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"google.golang.org/grpc/status"
@@ -33,7 +33,7 @@ func floodGet(ctx context.Context, node quorumStore, key string) error {
 }
 
 func floodAppend(ctx context.Context, node quorumStore, key string) error {
-	return node.appendKeys(ctx, value, key)
+	return node.appendKeys(ctx, valueBytes, key)
 }
 
 type flood struct {
@@ -64,11 +64,10 @@ func (b bench) newFlood(call floodedCall, n []float64) *flood {
 	}
 	count := max(len(f.topics), len(f.links))
 	each(count, count, func(number int) {
-		check(f.target(number).appendKeys(b.ctx, value, f.keys...))
+		check(f.target(number).appendKeys(b.ctx, valueBytes, f.keys...))
 		check(call(b.ctx, f.target(number), f.keys[0]))
 	})
-	value = make([]byte, int(n[6]))
-	rand.Read(value)
+	valueBytes = int(n[6])
 	f.begin = time.Now().Add(seconds(n[3]))
 	f.end = f.begin.Add(seconds(n[4]))
 	return f
@@ -165,4 +164,53 @@ func offer(call floodedCall) func(bench, []float64) any {
 		})
 		return f.finish(&running)
 	}
+}
+
+// floodedRenewals renews a lease at a steady rate, while other connections keep Gets open at the
+// same node. That node runs for a quarter of the time, as under a container's CPU limit.
+func (b bench) floodedRenewals(n []float64) any {
+	const connections, openGets, getDeadline = 14, 200, 30
+	const period, deadline = 100 * time.Millisecond, 2500 * time.Millisecond
+	holder := b.connect(b.addresses[int(n[0])-1], b.topic+"-locks", 0)
+	held := must(holder.acquire(b.ctx, "lock", timeMax))
+	gets := b.newFlood(floodGet, []float64{n[0], 1, getDeadline, n[2], n[3], connections, 1})
+	renewals := &flood{begin: gets.begin, end: gets.end, failures: map[string]int{}}
+	go func() {
+		for time.Now().Before(gets.end.Add(deadline)) {
+			check(syscall.Kill(int(n[1]), syscall.SIGSTOP))
+			time.Sleep(period * 3 / 4)
+			check(syscall.Kill(int(n[1]), syscall.SIGCONT))
+			time.Sleep(period / 4)
+		}
+	}()
+	for caller := range connections * openGets {
+		go func() {
+			time.Sleep(seconds(n[2] / 2 * float64(caller) / (connections * openGets)))
+			for {
+				err := gets.attempt(caller, time.Now())
+				if gets.count(time.Now(), err); err != nil {
+					time.Sleep(refusalRest)
+				}
+			}
+		}()
+	}
+	var running sync.WaitGroup
+	var waited atomic.Int64
+	sent := 0
+	// The step is no multiple of the period, so that the renewals meet each phase of the limit.
+	for due := gets.begin; due.Before(gets.end); due = due.Add(period * 9 / 10) {
+		time.Sleep(time.Until(due))
+		sent++
+		running.Go(func() {
+			ctx, cancel := context.WithDeadline(b.ctx, due.Add(deadline))
+			defer cancel()
+			renewals.count(due, holder.renew(ctx, held))
+			waited.Add(time.Since(due).Milliseconds())
+		})
+	}
+	running.Wait()
+	gets.mutex.Lock()
+	defer gets.mutex.Unlock()
+	return figures{"timely_percent": 100 * renewals.timely / sent, "failures": renewals.failures,
+		"mean_ms": waited.Load() / int64(sent), "gets_per_second": float64(gets.timely) / n[3]}
 }

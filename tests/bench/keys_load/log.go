@@ -11,19 +11,22 @@ import (
 
 	quorum "github.com/quorum-log/quorum/client/go"
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+
+	"quorum/bench/loop"
 )
 
-func (q quorumStore) appendKeys(ctx context.Context, value []byte, keys ...string) error {
+func (q quorumStore) appendKeys(ctx context.Context, size int, keys ...string) error {
 	request := &pb.AppendRequest{Topic: q.topic, Partition: new(uint32)}
 	for _, key := range keys {
-		request.Records = append(request.Records, &pb.Record{Key: []byte(key), Value: value})
+		record := &pb.Record{Key: []byte(key), Value: loop.Random(size)}
+		request.Records = append(request.Records, record)
 	}
 	_, err := q.log.Append(ctx, request)
 	return err
 }
 
-func (b bench) appendKeys(value []byte, keys ...string) error {
-	return b.leader.(quorumStore).appendKeys(b.ctx, value, keys...)
+func (b bench) appendKeys(size int, keys ...string) error {
+	return b.leader.(quorumStore).appendKeys(b.ctx, size, keys...)
 }
 
 func (b bench) appends(n []float64) any {
@@ -31,7 +34,7 @@ func (b bench) appends(n []float64) any {
 	return closedLoop(int(n[0]), n[2], func() error {
 		for {
 			// A busy node may refuse some of 1,000 calls that arrive together.
-			err := b.appendKeys(value[:int(n[1])], keys[rand.IntN(len(keys))])
+			err := b.appendKeys(int(n[1]), keys[rand.IntN(len(keys))])
 			if quorum.Reason(err) != "THROTTLED" {
 				return err
 			}
@@ -48,7 +51,7 @@ func (b bench) sharedAppends(n []float64) any {
 			for len(waiting) > 0 {
 				callers = append(callers, <-waiting)
 			}
-			err := b.appendKeys(value, keys[:len(callers)]...)
+			err := b.appendKeys(valueBytes, keys[:len(callers)]...)
 			for _, outcome := range callers {
 				outcome <- err
 			}

@@ -1,4 +1,4 @@
-// The client in the runs `keys`, `leases`, `outages` and `goodput` of ./dev bench.
+// The client in the runs `keys`, `leases`, `outages`, `goodput` and `tenants` of ./dev bench.
 //
 //	keys_load (quorum | etcd) HOST:PORT,... TOPIC VERB NUMBER...
 //
@@ -80,7 +80,9 @@ const (
 )
 
 // The size of the value is that of workload.h.
-var value = make([]byte, 256)
+var valueBytes = 256
+
+func nextValue() []byte { return loop.Random(valueBytes) }
 
 type figures map[string]any
 
@@ -233,6 +235,12 @@ var verbs = map[string]struct {
 	"open-puts":    {"SURVIVOR_NODE RATE", bench.openPuts},
 	"steady":       {"KEYS SECONDS", bench.steadyWrites},
 
+	"tenant-fill":   {"TENANTS", bench.fillTenants},
+	"tenant-writes": {"TENANTS SECONDS", bench.ownerWrites},
+	"tenant-list":   {"TENANTS SECONDS", bench.tenantLists},
+	"tenant-status": {"TENANTS SECONDS", bench.statuses},
+	"flooded-renew": {"NODE ITS_PID WARMUP SECONDS", bench.floodedRenewals},
+
 	"sustain-put":    {"CALLERS " + floodNumbers, sustain(floodPut)},
 	"sustain-get":    {"CALLERS " + floodNumbers, sustain(floodGet)},
 	"sustain-append": {"CALLERS " + floodNumbers, sustain(floodAppend)},
@@ -255,7 +263,6 @@ func main() {
 	if len(numbers) != len(strings.Fields(verb.numbers)) {
 		log.Fatalf("usage: keys_load SYSTEM HOST:PORT,... TOPIC %s %s", os.Args[4], verb.numbers)
 	}
-	rand.Read(value)
 	ctx, cancel := context.WithTimeout(context.Background(), timeMax)
 	defer cancel()
 	b := bench{ctx: ctx, topic: os.Args[3], addresses: strings.Split(os.Args[2], ","),

@@ -71,7 +71,9 @@ func (b bench) libraryCallers(first int) []caller {
 			}))
 	}()
 	return []caller{
-		{"go_put", func(ctx context.Context) error { return errorOf(kv.Put(ctx, key, value, nil)) }},
+		{"go_put", func(ctx context.Context) error {
+			return errorOf(kv.Put(ctx, key, nextValue(), nil))
+		}},
 		{"go_get", func(ctx context.Context) error {
 			_, _, err := kv.Get(ctx, key)
 			return err
@@ -80,10 +82,10 @@ func (b bench) libraryCallers(first int) []caller {
 			return locks.Lock(ctx, key, nil, func(context.Context, *quorum.Lock) error { return nil })
 		}},
 		{"go_producer", func(ctx context.Context) error {
-			return errorOf(producer.Put(ctx, key, value))
+			return errorOf(producer.Put(ctx, key, nextValue()))
 		}},
 		{"go_lead", func(ctx context.Context) error {
-			return errorOf((<-shards).Put(ctx, key, value))
+			return errorOf((<-shards).Put(ctx, key, nextValue()))
 		}},
 	}
 }
@@ -96,7 +98,7 @@ func (b bench) callers(survivor store) []caller {
 	}
 	if node, isQuorum := survivor.(quorumStore); isQuorum {
 		callers = append(callers, caller{"stub_append",
-			func(ctx context.Context) error { return node.appendKeys(ctx, value, key) }})
+			func(ctx context.Context) error { return node.appendKeys(ctx, valueBytes, key) }})
 		for first := range b.addresses {
 			callers = append(callers, b.libraryCallers(first)...)
 		}

@@ -87,7 +87,7 @@ func (q quorumStore) transfer(ctx context.Context, to store) error {
 
 func (q quorumStore) putRequest(key string) *pb.PutRequest {
 	return &pb.PutRequest{Topic: q.topic, KeyKind: &pb.PutRequest_Key{Key: key},
-		ValueKind: &pb.PutRequest_BinaryValue{BinaryValue: value}}
+		ValueKind: &pb.PutRequest_BinaryValue{BinaryValue: nextValue()}}
 }
 
 func (q quorumStore) put(ctx context.Context, keys ...string) (err error) {
@@ -104,7 +104,7 @@ func (q quorumStore) txnRequest(keys ...string) *pb.TxnRequest {
 	for _, key := range keys {
 		request.Puts = append(request.Puts, &pb.TxnRequest_Put{
 			KeyKind:   &pb.TxnRequest_Put_Key{Key: key},
-			ValueKind: &pb.TxnRequest_Put_BinaryValue{BinaryValue: value}})
+			ValueKind: &pb.TxnRequest_Put_BinaryValue{BinaryValue: nextValue()}})
 	}
 	return request
 }

@@ -87,7 +87,7 @@ func (b bench) broadcast(n []float64) any {
 func (b bench) importKeys(n []float64) any {
 	b.openWatches(int(n[0]), b.distinctPrefixes(), func(string) {})
 	fmt.Println("ready")
-	ticks := time.Tick(time.Second * time.Duration(txnKeys*len(value)) / 2_000_000)
+	ticks := time.Tick(time.Second * time.Duration(txnKeys*valueBytes) / 2_000_000)
 	b.inBatches(math.MaxInt32, func(keys []string) error {
 		<-ticks
 		return b.leader.put(b.ctx, keys...)

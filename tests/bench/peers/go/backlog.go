@@ -53,7 +53,7 @@ func drainStream(js jetstream.JetStream, stream, group string) int64 {
 func backlog(addresses, words []string) {
 	streams := must(strconv.Atoi(words[1]))
 	if words[0] == "fill" {
-		value = value[:must(strconv.Atoi(words[3]))]
+		valueSize = must(strconv.Atoi(words[3]))
 		fillStreams(addresses, streams, must(strconv.Atoi(words[2])))
 		return
 	}

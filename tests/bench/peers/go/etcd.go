@@ -42,18 +42,17 @@ func etcdLeader(addresses []string) (*clientv3.Client, error) {
 // etcdWriter makes a Put, or a Txn for several records, which etcd replicates as one entry.
 func etcdWriter(client *clientv3.Client) writer {
 	var number atomic.Int64
-	text := string(value)
 	return func(records int) error {
 		ctx, cancel := context.WithTimeout(context.Background(), callTimeMax)
 		defer cancel()
 		first := int(number.Add(int64(records)))
 		if records == 1 {
-			_, err := client.Put(ctx, keys[first%len(keys)], text)
+			_, err := client.Put(ctx, keys[first%len(keys)], string(nextValue()))
 			return err
 		}
 		puts := make([]clientv3.Op, records)
 		for i := range puts {
-			puts[i] = clientv3.OpPut(keys[(first-i)%len(keys)], text)
+			puts[i] = clientv3.OpPut(keys[(first-i)%len(keys)], string(nextValue()))
 		}
 		_, err := client.Txn(ctx).Then(puts...).Commit()
 		return err

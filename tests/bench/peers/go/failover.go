@@ -37,7 +37,7 @@ func natsRoles(addresses []string) (found roles, _ error) {
 		if err != nil {
 			return found, err
 		}
-		if _, err := js.Publish(ctx, failoverStream, value); err != nil {
+		if _, err := js.Publish(ctx, failoverStream, nextValue()); err != nil {
 			return found, err
 		}
 		stream, err := js.Stream(ctx, failoverStream)
@@ -78,7 +78,8 @@ func natsFailover(addresses []string) {
 			ctx, cancel := context.WithTimeout(context.Background(), probeTimeMax)
 			defer cancel()
 			js := found.followers[i%len(found.followers)]
-			if _, err := js.Publish(ctx, failoverStream, value, jetstream.WithRetryAttempts(0)); err == nil {
+			_, err := js.Publish(ctx, failoverStream, nextValue(), jetstream.WithRetryAttempts(0))
+			if err == nil {
 				committed <- struct{}{}
 			}
 		}()

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"log"
 	"os"
@@ -18,8 +17,7 @@ func serveFar(system string, addresses []string, valueBytes string) {
 	if err != nil || size < 0 || system != "etcd" && system != "nats" {
 		log.Fatal("usage: client far (etcd | nats) HOST:PORT,... VALUE_BYTES")
 	}
-	value = make([]byte, size)
-	rand.Read(value)
+	valueSize = size
 	for i := range keys {
 		keys[i] = fmt.Sprintf("k%07d", i)
 	}

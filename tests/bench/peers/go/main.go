@@ -13,7 +13,6 @@ package main
 
 import (
 	"bufio"
-	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"log"
@@ -31,12 +30,13 @@ type writer func(records int) error
 
 // The keys and the size of the value are those of tests/bench/workload.h.
 var (
-	keys  [10_000]string
-	value = make([]byte, 256)
+	keys      [10_000]string
+	valueSize = 256
 )
 
+func nextValue() []byte { return loop.Random(valueSize) }
+
 func main() {
-	rand.Read(value)
 	if words := os.Args[1:]; len(words) == 6 && words[0] == "etcd-election" {
 		campaign(strings.Split(words[1], ","), words[2], words[5], words[3], words[4])
 	}

@@ -94,7 +94,7 @@ func natsWriter(js jetstream.JetStream, subject string) writer {
 		acks := make([]jetstream.PubAckFuture, records)
 		for i := range acks {
 			var err error
-			if acks[i], err = js.PublishAsync(subject, value); err != nil {
+			if acks[i], err = js.PublishAsync(subject, nextValue()); err != nil {
 				return err
 			}
 		}

@@ -5,6 +5,9 @@ import java.io.InputStreamReader;
 import java.net.Socket;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -14,6 +17,7 @@ import java.util.Random;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
@@ -22,6 +26,7 @@ import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AlterConfigOp;
 import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.Callback;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -39,6 +44,7 @@ import org.apache.kafka.common.record.internal.SimpleRecord;
 import org.apache.kafka.common.requests.AbstractResponse;
 import org.apache.kafka.common.requests.ProduceRequest;
 import org.apache.kafka.common.requests.RequestHeader;
+import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
@@ -47,12 +53,16 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  * <p>Each line of the input is one load: "OUTSTANDING RECORDS RATE WARMUP_SECONDS SECONDS
  * PARTITIONS FLUSH_MESSAGES REPLICA_FETCHERS PRODUCERS", and then settings of the producers as
  * NAME=VALUE. It answers with "begin", "end" and a line of JSON, as quorum_bench does. One process
- * serves all loads, so that its code stays compiled.
+ * serves all loads, so that its code stays compiled. The values are random, unless the setting
+ * events=FILE names a file whose lines are taken in turn.
+ *
+ * <p>The line "fill RECORDS PARTITIONS", with such settings, writes a backlog into a new topic. The
+ * line "drain RECORDS INTERVAL_MS" reads it in a new consumer group.
  */
 final class Client {
   // The keys and the size of the value are those of tests/bench/workload.h.
   private static final byte[][] KEYS = new byte[10_000][];
-  private static final byte[] VALUE = new byte[256];
+  private static final int VALUE_BYTES = 256;
   private static final AtomicInteger NUMBER = new AtomicInteger();
   private static final String FETCHERS = "num.replica.fetchers";
   private static final String FAILOVER_TOPIC = "killed";
@@ -68,6 +78,8 @@ final class Client {
   private int topics;
   private int partitions;
   private int fetchers = 1;
+  private int groups;
+  private volatile List<byte[]> events = List.of();
 
   private Client(String nodes) {
     cluster = Map.of("bootstrap.servers", nodes);
@@ -78,7 +90,6 @@ final class Client {
     for (int i = 0; i < KEYS.length; i++) {
       KEYS[i] = String.format("k%07d", i).getBytes(StandardCharsets.US_ASCII);
     }
-    new Random(1).nextBytes(VALUE);
     Client client = new Client(arguments[0]);
     for (int i = 0; i < 600 && client.admin.describeCluster().nodes().get().size() < 3; i++) {
       Thread.sleep(100);
@@ -89,7 +100,82 @@ final class Client {
       return;
     }
     for (String line; (line = input.readLine()) != null; ) {
-      System.out.println(client.measure(line.split(" ")));
+      String[] words = line.split(" ");
+      System.out.println(switch (words[0]) {
+        case "fill" -> client.fill(words);
+        case "drain" -> client.drain(Integer.parseInt(words[1]), Integer.parseInt(words[2]));
+        default -> client.measure(words);
+      });
+    }
+  }
+
+  private static byte[] randomValue() {
+    var value = ByteBuffer.allocate(VALUE_BYTES);
+    while (value.hasRemaining()) {
+      value.putLong(ThreadLocalRandom.current().nextLong());
+    }
+    return value.array();
+  }
+
+  private ProducerRecord<byte[], byte[]> nextRecord(int partition) {
+    int number = NUMBER.getAndIncrement() & Integer.MAX_VALUE;
+    byte[] value = events.isEmpty() ? randomValue() : events.get(number % events.size());
+    return new ProducerRecord<>(topic, partition, KEYS[number % KEYS.length], value);
+  }
+
+  /** Returns the settings of a producer, and chooses the values. */
+  private Map<String, Object> configure(String[] words, int first) throws IOException {
+    Map<String, Object> settings = new HashMap<>(cluster);
+    for (int i = first; i < words.length; i++) {
+      String[] setting = words[i].split("=", 2);
+      settings.put(setting[0], setting[1]);
+    }
+    events = settings.remove("events") instanceof String file
+        ? Files.readAllLines(Path.of(file)).stream()
+            .map(line -> line.getBytes(StandardCharsets.UTF_8)).toList()
+        : List.of();
+    return settings;
+  }
+
+  private String fill(String[] words) throws Exception {
+    newTopic(Integer.parseInt(words[2]));
+    var bytes = new ByteArraySerializer();
+    List<Future<RecordMetadata>> sent = new ArrayList<>();
+    try (var producer = new KafkaProducer<>(configure(words, 3), bytes, bytes)) {
+      for (int i = 0; i < Integer.parseInt(words[1]); i++) {
+        sent.add(producer.send(nextRecord(i / 100 % partitions)));
+      }
+    }
+    for (Future<RecordMetadata> one : sent) {
+      one.get();
+    }
+    return "{\"topic\":\"" + topic + "\"}";
+  }
+
+  /**
+   * With an interval of 0, each poll waits for its commit. The rate counts from the first batch, as
+   * in tests/bench/backlog_load.go, whose batches have the same limit.
+   */
+  private String drain(int records, int intervalMs) {
+    Map<String, Object> settings = new HashMap<>(cluster);
+    settings.putAll(Map.of("group.id", "group" + ++groups, "group.protocol", "consumer",
+        "auto.offset.reset", "earliest", "max.poll.records", 1000,
+        "enable.auto.commit", intervalMs > 0, "auto.commit.interval.ms", intervalMs));
+    var bytes = new ByteArrayDeserializer();
+    try (var consumer = new KafkaConsumer<>(settings, bytes, bytes)) {
+      consumer.subscribe(List.of(topic));
+      int first = 0;
+      while (first == 0) {
+        first = consumer.poll(Duration.ofSeconds(1)).count();
+      }
+      long began = System.nanoTime();
+      for (int read = first; read < records; read += consumer.poll(Duration.ofSeconds(1)).count()) {
+        if (intervalMs == 0) {
+          consumer.commitSync();
+        }
+      }
+      return "{\"records\":" + records + ",\"records_per_second\":"
+          + (records - first) * 1_000_000_000L / (System.nanoTime() - began) + "}";
     }
   }
 
@@ -145,7 +231,7 @@ final class Client {
    */
   private static boolean probe(Socket broker) throws IOException {
     var records = MemoryRecords.withRecords(
-        Compression.NONE, new SimpleRecord(System.currentTimeMillis(), KEYS[0], VALUE));
+        Compression.NONE, new SimpleRecord(System.currentTimeMillis(), KEYS[0], randomValue()));
     var data = new ProduceRequestData().setAcks((short) -1).setTimeoutMs(PROBE_TIMEOUT_MS);
     data.topicData().add(new ProduceRequestData.TopicProduceData().setName(FAILOVER_TOPIC)
         .setPartitionData(
@@ -160,14 +246,18 @@ final class Client {
   }
 
   /** Only one topic exists at a time, because idle partitions slow down each fetch of a replica. */
+  private void newTopic(int count) throws Exception {
+    if (partitions > 0) {
+      admin.deleteTopics(List.of(topic)).all().get();
+    }
+    topic = "bench" + ++topics;
+    partitions = count;
+    admin.createTopics(List.of(new NewTopic(topic, count, (short) 3))).all().get();
+  }
+
   private void prepareTopic(int count, String flushMessages) throws Exception {
     if (count != partitions) {
-      if (partitions > 0) {
-        admin.deleteTopics(List.of(topic)).all().get();
-      }
-      topic = "bench" + ++topics;
-      partitions = count;
-      admin.createTopics(List.of(new NewTopic(topic, count, (short) 3))).all().get();
+      newTopic(count);
     }
     set(new ConfigResource(ConfigResource.Type.TOPIC, topic), "flush.messages", flushMessages);
   }
@@ -210,11 +300,7 @@ final class Client {
         (long) (Double.parseDouble(words[3]) * 1e9), (long) (Double.parseDouble(words[4]) * 1e9));
     prepareTopic(Integer.parseInt(words[5]), words[6]);
     setFetchers(Integer.parseInt(words[7]));
-    Map<String, Object> settings = new HashMap<>(cluster);
-    for (int i = 9; i < words.length; i++) {
-      String[] setting = words[i].split("=", 2);
-      settings.put(setting[0], setting[1]);
-    }
+    Map<String, Object> settings = configure(words, 9);
     var bytes = new ByteArraySerializer();
     List<KafkaProducer<byte[], byte[]>> producers = new ArrayList<>();
     for (int i = Integer.parseInt(words[8]); i > 0; i--) {
@@ -225,7 +311,7 @@ final class Client {
     // The first record of a partition waits for its replicas, and for the id of the producer.
     List<Future<RecordMetadata>> first = new ArrayList<>();
     for (int i = 0; i < partitions; i++) {
-      first.add(producerOf.apply(i).send(new ProducerRecord<>(topic, i, KEYS[0], VALUE)));
+      first.add(producerOf.apply(i).send(nextRecord(i)));
     }
     for (Future<RecordMetadata> sent : first) {
       sent.get();
@@ -266,8 +352,7 @@ final class Client {
       }
     };
     for (int i = 0; i < records; i++) {
-      byte[] key = KEYS[Math.floorMod(NUMBER.getAndIncrement(), KEYS.length)];
-      var unused = producer.send(new ProducerRecord<>(topic, partition, key, VALUE), callback);
+      var unused = producer.send(nextRecord(partition), callback);
     }
   }
 }

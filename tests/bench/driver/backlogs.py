@@ -1,0 +1,142 @@
+"""Writes a backlog, and reads it with the clients of each side, for `streams` and `groups`."""
+
+import contextlib
+import json
+import os
+import time
+from collections.abc import Iterator, Sequence
+from dataclasses import asdict
+from pathlib import Path
+
+import lead
+import libraries
+from clusters import Cluster, Load
+from key_cluster import Case, KeyCluster
+from processes import Failure, Process, Run, peak_bytes
+from session import Session
+
+VALUE_BYTES = 256
+APPEND_RECORDS = 100
+
+
+def checked(run: Run) -> Run:
+    if run["errors"] or not run["calls"]:
+        raise Failure(f"{run['calls']} calls succeeded, and {run['errors']} failed: "
+                      f"{run['first_error']}")
+    return run
+
+
+def append(cluster: Cluster, values: int | Path, load: Load, warmup: float, seconds: float) -> Run:
+    """Sends unary appends to the topic `t` through node 1. `values` is a size, or a file."""
+    command = [cluster.place.folder / "far_load", cluster.address(1), values]
+    with cluster.spawn("append", command, True) as client:
+        client.say(json.dumps(asdict(load) | {"topic": "t", "warmup": warmup, "length": seconds}))
+        return checked(cluster.follow(client)) | {"load": asdict(load)}
+
+
+def fill(cluster: Cluster, values: int | Path, records: int, partitions: int = 1) -> int:
+    """Returns the number of records, which is rounded to whole appends."""
+    # An open loop makes all calls that are due, however late it is.
+    load = Load("append", 16, APPEND_RECORDS, 10**6, partitions)
+    return int(append(cluster, values, load, 0, records / load.records / load.rate)["records"])
+
+
+def peak_mib(cluster: Cluster) -> float:
+    return max(peak_bytes(node.pid) for node in cluster.nodes.values()) / 2**20
+
+
+def create(one: KeyCluster, topic: str, flags: str = "") -> None:
+    """Node 1 leads all partitions, so that the calls of all sides take the same path."""
+    one.create(topic, flags)
+    one.control(f"quorum alter {topic} --nodes=1,2,3 --wait")
+    one.control(f"elect {topic}")
+
+
+def cpu_of(process: Process) -> float:
+    """Waits for a success. Returns the CPU seconds of the process and of those that it awaited."""
+    _, status, usage = os.wait4(process.pid, 0)
+    process.popen.returncode = os.waitstatus_to_exitcode(status)
+    process.succeed()
+    return usage.ru_utime + usage.ru_stime
+
+
+class Backlog:
+    """The topic `t` of one side."""
+
+    def __init__(self, one: KeyCluster, partitions: int) -> None:
+        self.one, self.cluster, self.partitions = one, one.cluster, partitions
+        self.side = one.session.sides[one.cluster.name == "against"]
+        self.records = self._groups = 0
+        self._java: Process | None = None
+        create(one, "t", f"--partitions={partitions}")
+
+    @contextlib.contextmanager
+    def group(self) -> Iterator[str]:
+        self._groups += 1
+        name = f"group{self._groups}"
+        create(self.one, name, f"--partitions={self.partitions} --config=cleanup.policy=compact")
+        yield name
+        self.one.control(f"topic delete {name}")
+
+    def _result(self, reader: Process) -> Run:
+        run = reader.result(lambda _: None, lead.WAIT_SECONDS)
+        if run["records"] != self.records:
+            raise Failure(f"the reader has seen {run['records']} of {self.records} records")
+        return run | {"peak_mib": peak_mib(self.cluster)}
+
+    def tail(self, *flags: str) -> Run:
+        command = [self.cluster.place.folder / f"{self.side.name}-backlog_load", *flags,
+                   f"-records={self.records}", self.cluster.addresses(0), "t"]
+        with self.cluster.spawn("reader", command, True) as reader:
+            return self._result(reader)
+
+    def go(self, *flags: str) -> Run:
+        with self.group() as group:
+            return self.tail(f"-group={group}", *flags)
+
+    def start_java(self, command: Sequence[object]) -> None:
+        self._java = self.cluster.spawn("java", [*command, self.cluster.addresses(0)], True)
+
+    def java(self, interval_ms: int) -> Run:
+        assert self._java
+        with self.group() as group:
+            self._java.say(f"t {group} {interval_ms}")
+            return self._result(self._java)
+
+    def cat(self, value_bytes: int, *launcher: str) -> Run:
+        """Runs the side's `quorumctl consume -- cat` into a file."""
+        printed = self.cluster.folder / "printed"
+        with self.group() as group:
+            began = time.monotonic()
+            cpu = cpu_of(self.cluster.spawn("consume", [
+                "sh", "-c", 'exec "$@" >"$0"', printed, *launcher, self.side.quorumctl, "consume",
+                "t", "-o", "raw", f"--bootstrap={self.cluster.addresses(0)}", f"--group={group}",
+                "--until-end", "--", "cat"]))
+            seconds = time.monotonic() - began
+        if (records := printed.stat().st_size // (value_bytes + 1)) != self.records:
+            raise Failure(f"consume has printed {records} of {self.records} records")
+        printed.unlink()
+        return {"records": records, "records_per_second": records / seconds, "cpu_seconds": cpu,
+                "peak_mib": peak_mib(self.cluster)}
+
+
+@contextlib.contextmanager
+def filled(case: Case, values: int | Path, records: int,
+           partitions: int = 1) -> Iterator[list[Backlog]]:
+    """Yields a backlog for each side."""
+    with case.side_by_side(*(side.name for side in case.sides)) as clusters:
+        backlogs = [Backlog(one, partitions) for one in clusters]
+        for backlog in backlogs:
+            backlog.records = fill(backlog.cluster, values, records, partitions)
+        # The kernel would otherwise write them during the first round.
+        os.sync()
+        yield backlogs
+
+
+def build(session: Session) -> None:
+    """Each side reads with the library of its own commit."""
+    folder = session.place.folder
+    libraries.build_module("far_load", folder / "far_load")
+    for side in session.sides:
+        lead.build_go("tests/bench/backlog_load.go", folder / f"{side.name}-backlog_load",
+                      libraries.tree_of(session, side))

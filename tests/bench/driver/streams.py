@@ -1,0 +1,218 @@
+"""The run `streams`: the rates and the bytes of JSON events and of random values, and the read of a
+backlog, beside Kafka.
+
+Each turn of a write has a new cluster, because a heavy load leaves work behind.
+"""
+
+import contextlib
+import os
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import asdict
+from functools import partial
+from pathlib import Path
+
+import backlogs
+import lead
+import libraries
+import values
+import writers
+from backlogs import VALUE_BYTES, Backlog
+from clusters import NODES, Cluster, Kafka, Load
+from far_clusters import Delays, FarQuorum, NarrowQuorum
+from key_cluster import Case, KeyCluster, run_cases
+from keys import MANY_CALLERS
+from processes import Run, written_bytes
+from producer_cases import RTT_MS
+from session import Session
+
+DEEP = Load(outstanding=128, records=100)
+NARROW_MBIT = 100
+PARTITIONS = 12
+INTERVAL_MS = 1000
+CODECS = ("lz4", "zstd")
+# Longer, it would only fill the disk.
+KAFKA_WARMUP_MAX = 60
+# quorumctl reads this share of --records, because it starts a command for each batch.
+CAT_SHARE = 0.3
+
+
+def _events(session: Session) -> Path:
+    return session.place.folder / "events"
+
+
+def _rate(load: Load, has_events: bool, case: Case) -> None:
+    session = case.session
+    for side in session.turns(case.sides):
+        with session.attempt(case.row(side.name)), case.started(side.name) as one:
+            backlogs.create(one, "t")
+            one.note("write", backlogs.append(
+                one.cluster, _events(session) if has_events else VALUE_BYTES, load,
+                writers.WARMUP_SECONDS, session.options.seconds))
+
+
+def _puts(case: Case) -> None:
+    for side in case.session.turns(case.sides):
+        with case.started(side.name) as one:
+            one.create("t", "--keys")
+            one.measure("write", "t", "put", 10_000, MANY_CALLERS, one.seconds)
+
+
+@contextlib.contextmanager
+def _linked(case: Case, cluster: FarQuorum, rtt_ms: int) -> Iterator[None]:
+    cluster.delays = Delays(rtt_ms, 0, case.session.place.folder)
+    with cluster:
+        backlogs.create(KeyCluster(case, cluster), "t")
+        yield
+
+
+def _far_events(case: Case) -> None:
+    """The followers share the leader's bandwidth."""
+    session = case.session
+    for side in session.turns(case.sides):
+        cluster = NarrowQuorum(session, side, session.place)
+        with _linked(case, cluster, RTT_MS):
+            cluster.proxy.bytes_per_second = NARROW_MBIT * 1e6 / 8
+            # Plain batches take over a second to commit, and end in waves.
+            began, sent = time.monotonic(), cluster.link_bytes()
+            run = backlogs.append(cluster, _events(session), DEEP, 2.5, 2 * session.options.seconds)
+            run["link_mbit"] = (cluster.link_bytes() - sent) * 8e-6 / (time.monotonic() - began)
+            case.note(side.name, "write", run)
+
+
+def _written(cluster: Cluster) -> int:
+    return sum(written_bytes(node.pid) for node in cluster.nodes.values())
+
+
+def _size(folder: Path, *suffixes: str) -> int:
+    return sum(file.stat().st_size for file in folder.rglob("*") if file.suffix in suffixes)
+
+
+def _event_bytes(case: Case) -> None:
+    session = case.session
+    for side in session.turns(case.sides, min(3, session.options.rounds)):
+        cluster = FarQuorum(session, side, session.place)
+        with _linked(case, cluster, 0):
+            written, sent = _written(cluster), cluster.link_bytes()
+            records = backlogs.fill(cluster, _events(session), session.options.records // 2)
+            written, sent = _written(cluster) - written, cluster.link_bytes() - sent
+            # A start moves the records that were only in the WAL into their final files.
+            for node in NODES:
+                cluster.start(node)
+            for node in NODES:
+                cluster.await_ready(node)
+            case.note(side.name, "bytes", {
+                "disk": _size(cluster.folder / "quorum1", ".sst", ".blob") / records,
+                "written": (written + _written(cluster)) / records, "sent": sent / records})
+
+
+def _read(case: Case, sides: list[Backlog], readers: dict[str, Callable[[Backlog], Run]]) -> None:
+    """Only this tree reads with an interval, because the other libraries may have none."""
+    players = [(kind, backlog) for kind in readers for backlog in sides
+               if backlog.side.name == "quorum" or not kind.endswith("interval")]
+    for kind, backlog in case.session.turns(players):
+        with case.session.attempt(f"{backlog.one.row}, {kind}"):
+            backlog.one.note(kind, readers[kind](backlog))
+
+
+def _event_backlog(case: Case) -> None:
+    with backlogs.filled(case, _events(case.session), case.session.options.records) as sides:
+        _read(case, sides, {"tail": Backlog.tail})
+
+
+def _backlog(partitions: int, case: Case) -> None:
+    session = case.session
+    readers: dict[str, Callable[[Backlog], Run]] = {
+        "tail": Backlog.tail, "go": Backlog.go,
+        "go_interval": lambda backlog: backlog.go(f"-interval={INTERVAL_MS}ms")}
+    with backlogs.filled(case, VALUE_BYTES, session.options.records, partitions) as sides:
+        for backlog in sides if "java" in session.options.libraries else ():
+            backlog.start_java(libraries.java_command(
+                libraries.tree_of(session, backlog.side),
+                session.place.folder / f"{backlog.side.name}-java", "BacklogLoad"))
+            # These reads compile its code.
+            for _ in range(1 if session.options.quick else 2):
+                backlog.java(0)
+            readers |= {"java": lambda backlog: backlog.java(0),
+                        "java_interval": lambda backlog: backlog.java(INTERVAL_MS)}
+        _read(case, sides, readers)
+
+
+def _cat(case: Case) -> None:
+    records = round(CAT_SHARE * case.session.options.records)
+    with backlogs.filled(case, VALUE_BYTES, records, PARTITIONS) as sides:
+        _read(case, sides, {"cat": lambda backlog: backlog.cat(VALUE_BYTES)})
+
+
+def _kafka_rate(kafka: Kafka, codecs: dict[str, str], case: Case) -> None:
+    session, tunings = case.session, {}
+    for codec, kafka.more_settings in codecs.items():
+        tunings[codec] = writers.tune(session, kafka, DEEP)
+    for codec in session.turns(list(codecs)):
+        kafka.more_settings, kafka.tuning = codecs[codec], tunings[codec]
+        run = backlogs.checked(kafka.load(DEEP, writers.WARMUP_SECONDS, session.options.seconds))
+        case.note("kafka", "write", run | {"codec": codec, "load": asdict(DEEP)})
+
+
+def _kafka_fill(kafka: Kafka, records: int, partitions: int, settings: str = "") -> str:
+    """Returns the new topic."""
+    return str(kafka.order(f"fill {records} {partitions} batch.size=524288 {settings}")["topic"])
+
+
+def _kafka_bytes(kafka: Kafka, settings: str, case: Case) -> None:
+    records = case.session.options.records // 2
+    for _ in case.session.turns([kafka], min(3, case.session.options.rounds)):
+        written = _written(kafka)
+        topic = _kafka_fill(kafka, records, 1, settings)
+        case.note("kafka", "bytes", {
+            "disk": _size(kafka.folder / f"1/{topic}-0", ".log") / records,
+            "written": (_written(kafka) - written) / records})
+
+
+def _kafka_backlog(kafka: Kafka, partitions: int, case: Case) -> None:
+    records = case.session.options.records
+    _kafka_fill(kafka, records, partitions)
+    orders = {"group": f"drain {records} 0", "group_interval": f"drain {records} {INTERVAL_MS}"}
+    for order in [*orders.values()] * (1 if case.session.options.quick else 2):
+        kafka.order(order)
+    for kind in case.session.turns(list(orders)):
+        case.note("kafka", kind, kafka.order(orders[kind]))
+
+
+def _kafka(session: Session) -> None:
+    """One cluster serves all cases, because a new one would have to warm up again."""
+    kafka = Kafka("kafka", session.peers["kafka"], session.place)
+    codecs = {codec: f"events={_events(session)} compression.type={codec}" for codec in CODECS}
+    cases = {"events": partial(_kafka_rate, kafka, codecs),
+             "event-bytes": partial(_kafka_bytes, kafka, codecs["zstd"]),
+             "one-backlog": partial(_kafka_backlog, kafka, 1),
+             "wide-backlog": partial(_kafka_backlog, kafka, PARTITIONS),
+             "random": partial(_kafka_rate, kafka, {"none": ""})}
+    if cases.keys().isdisjoint(session.options.cases):
+        return
+    with session.attempt("streams, kafka"), kafka:
+        seconds = min(KAFKA_WARMUP_MAX, session.options.kafka_warmup) / len(codecs) / 2
+        # Small requests compile the brokers' code soonest.
+        for load in (Load(Kafka.NO_FSYNC, 16), DEEP):
+            for kafka.more_settings in codecs.values():
+                kafka.load(load, 0, max(2, seconds))
+        run_cases(session, "streams", cases)
+    os.sync()
+
+
+CASES: dict[str, Callable[[Case], None]] = {
+    "lone-appends": partial(_rate, Load(), False), "puts": _puts,
+    "events": partial(_rate, DEEP, True), "random": partial(_rate, DEEP, False),
+    "far-events": _far_events, "event-bytes": _event_bytes, "event-backlog": _event_backlog,
+    "one-backlog": partial(_backlog, 1), "wide-backlog": partial(_backlog, PARTITIONS),
+    "cat": _cat}
+
+
+def streams(session: Session) -> None:
+    values.write_events(session.place.folder)
+    if "quorum" in session.options.systems:
+        lead.build_go("tests/integration/harness/slow_link.go", session.place.folder / "slow_link")
+        backlogs.build(session)
+        run_cases(session, "streams", CASES)
+    if "kafka" in session.peers:
+        _kafka(session)
