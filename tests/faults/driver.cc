@@ -3,6 +3,7 @@
 //   driver ROLE NODES TOPIC NAME [OPTION...]
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
@@ -11,6 +12,7 @@
 #include <iostream>
 #include <map>
 #include <optional>
+#include <random>
 #include <set>
 #include <string>
 #include <thread>
@@ -18,6 +20,7 @@
 #include <variant>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "client/admin.h"
@@ -53,10 +56,12 @@ void Print(std::FILE* file, const Words&... words) {
 
 void LogRetry(const RetryNotice& notice) { Print(stderr, "retry: ", notice.error.ToString()); }
 
+void LogWarning(const std::string& text) { Print(stderr, "warning: ", text); }
+
 class Commands {
  public:
   void ReadAll() {
-    for (std::string line; std::getline(std::cin, line);) Add(line);
+    for (std::string line; std::getline(std::cin, line);) Add(line == "stop" ? kEnd : line);
     Add(kEnd);
   }
 
@@ -92,6 +97,9 @@ struct Run {
   Commands& commands;
 
   bool Has(const std::string& option) const { return options.count(option) > 0; }
+  milliseconds Millis(const std::string& option) const {
+    return milliseconds(Has(option) ? options.at(option) : 0);
+  }
   uint32_t partitions() const {
     return Has("partitions") ? static_cast<uint32_t>(options.at("partitions")) : 1;
   }
@@ -112,7 +120,38 @@ const Error* FailureOfAppend(const AppendOutcome& outcome) {
   return nullptr;
 }
 
+std::optional<Error> UpdateRow(Shard& shard, const std::string& key,
+                               const std::optional<std::string>& old, const std::string& value) {
+  const AppendOutcome outcome = shard.CompareAndSet(key, old, value);
+  if (IsConflict(outcome)) {
+    Print(stdout, "conflict ", key);
+  } else if (const Error* error = FailureOfAppend(outcome)) {
+    return *error;
+  }
+  return std::nullopt;
+}
+
+std::optional<Error> Reconcile(Shard& shard) {
+  // This applies the records that have arrived.
+  shard.AwaitChanges(Duration(0));
+  const int64_t token = shard.grant().token.value();
+  const auto rows = shard.table().rows;
+  for (const auto& [key, row] : rows) {
+    const std::vector<std::string> words = absl::StrSplit(row.value, ' ');
+    if (!absl::EndsWith(key, "/db") || words.at(0) == words.at(1)) continue;
+    const std::string own = absl::StrCat(key, "/", token);
+    std::optional<std::string> visits;
+    if (const TableRow* found = shard.Find(own)) visits = found->value;
+    const int64_t next = std::atoll(visits.value_or("0").c_str()) + 1;
+    if (auto error = UpdateRow(shard, own, visits, absl::StrCat(next))) return error;
+    const std::string value = absl::StrCat(words[0], " ", words[0], " ", token);
+    if (auto error = UpdateRow(shard, key, row.value, value)) return error;
+  }
+  return std::nullopt;
+}
+
 std::optional<Error> Step(const Run& run, Shard& shard) {
+  if (run.Has("reconcile")) return Reconcile(shard);
   if (shard.Find("poison") != nullptr) {
     return ClientError(google::rpc::INVALID_ARGUMENT, "the table has the key poison");
   }
@@ -162,10 +201,11 @@ std::optional<Error> PlayMember(const Run& run) {
   options.member = run.name;
   options.address = "at-" + run.name;
   options.follow = true;
-  if (run.Has("deadline")) options.append_timeout = milliseconds(run.options.at("deadline"));
+  if (run.Has("deadline")) options.append_timeout = run.Millis("deadline");
   options.restart_on_error = run.Has("restart");
   options.leave_on_hang = run.Has("leave-stuck");
   options.on_retry = LogRetry;
+  options.on_warning = LogWarning;
   options.on_error = [](uint32_t partition, const Error& error) {
     Print(stderr, "partition ", partition, ": ", error.ToString());
   };
@@ -176,17 +216,23 @@ std::optional<Error> PlayMember(const Run& run) {
   return member.Wait();
 }
 
+std::string PaddingOf(const Run& run) {
+  if (!run.Has("pad")) return "";
+  std::string padding(static_cast<size_t>(run.options.at("pad")), ' ');
+  std::mt19937 random(std::random_device{}());
+  for (char& byte : padding) byte = static_cast<char>(random());
+  return " " + padding;
+}
+
 std::optional<Error> PlayProducer(const Run& run) {
   ProducerOptions options;
   options.on_retry = LogRetry;
   Producer producer(run.client, options);
-  std::string padding;
-  if (run.Has("pad")) padding = " " + std::string(static_cast<size_t>(run.options.at("pad")), 'x');
   for (uint32_t i = 1; !run.commands.Await(kEnd, milliseconds(10));) {
     if (!run.commands.Await("count")) continue;
     const uint32_t partition = i % run.partitions();
     const AppendOutcome outcome = producer.AppendAndWait(
-        {{run.topic, partition}, {RecordOf(absl::StrCat(run.name, " ", i, padding))}});
+        {{run.topic, partition}, {RecordOf(absl::StrCat(run.name, " ", i, PaddingOf(run)))}});
     if (const auto* committed = std::get_if<Committed>(&outcome)) {
       Print(stdout, "acked ", i, " ", partition, " ", committed->base_offset.value());
     } else {
@@ -232,9 +278,15 @@ std::optional<Error> HandleBatch(const Run& run, const Batch& batch) {
   if (has("poison")) return ClientError(google::rpc::INVALID_ARGUMENT, "the batch has poison");
   bool lost = false;
   while (has("hang") && !lost && !run.commands.Await("return")) lost = batch.AwaitLoss(kLook);
-  if (lost || (run.Has("pause") && batch.AwaitLoss(milliseconds(run.options.at("pause"))))) {
+  const milliseconds pause =
+      run.Millis("pause") + run.Millis("each") * static_cast<int64_t>(batch.records().size());
+  if (lost || (pause.count() > 0 && batch.AwaitLoss(pause))) {
     Print(stdout, "cancelled ", name);
     return ClientError(google::rpc::CANCELLED, "the partition is lost");
+  }
+  static std::atomic<int64_t> calls = 0;
+  if (run.Has("flaky") && ++calls % run.options.at("flaky") == 0) {
+    return ClientError(google::rpc::INTERNAL, "the handler is flaky");
   }
   Print(stdout, "handled ", name);
   return std::nullopt;
@@ -247,8 +299,10 @@ std::optional<Error> PlayConsume(const Run& run) {
   if (run.Has("latest")) options.start = TailFromLatest{};
   if (run.Has("since")) options.start = TailFromTime{run.options.at("since")};
   options.until_end = run.Has("until-end");
+  options.store_interval = run.Millis("interval");
   options.cancelled = [&run] { return run.commands.Await(kEnd); };
   options.on_retry = LogRetry;
+  options.on_warning = LogWarning;
   options.on_error = [](uint32_t partition, const Error& error) {
     Print(stderr, error.ToString());
     Print(stdout, "failed ", partition, " ", error.ToString());

@@ -20,7 +20,7 @@ CLIENT_TIMEOUT_SECONDS = 30
 def pace_of_rare_failures(scene: Scene) -> None:
     """A stored batch resets the back-off. Otherwise it would reach 10 s, and these failures would
     take longer than any wait of the suite."""
-    failures = WAIT_SECONDS // 5
+    failures = WAIT_SECONDS // 10 + 10
     group = Consumers(scene, 1, replicas=1)
     group.append(0, *"x" * (failures + 1))
     member = group.join("a", "batch=1", "flaky=2")
