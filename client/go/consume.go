@@ -33,8 +33,9 @@ type ConsumeOptions struct {
 	// at its earliest record instead of the latest.
 	Start Start
 	// UntilEnd returns once this copy's partitions have reached the ends that they had when the call
-	// began. It waits while a partition has no live owner. A partition that fails is not retried.
-	// The others go on, and Consume then returns the first failure, and has logged the later ones.
+	// began. A partition that fails is not retried. The others go on, and Consume then returns the
+	// first failure, and has logged the later ones. It waits while a partition has no live owner,
+	// unless the end of some partition is still unknown after 30 s, which is a failure too.
 	UntilEnd bool
 	// StoreInterval stores each partition's position only so often, instead of after each batch, so
 	// that no batch waits for a commit. A crash then repeats the batches of one interval, and one
@@ -159,6 +160,10 @@ type consumer struct {
 
 func (k *consumer) describe(failure *Error) *Error {
 	return failure.during("consume " + k.topic + " in group " + k.group)
+}
+
+func (k *consumer) describeAt(at partitionName, failure *Error) *Error {
+	return failure.during("consume " + at.String() + " in group " + k.group)
 }
 
 func (k *consumer) fail(failure *Error) {

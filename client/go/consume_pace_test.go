@@ -99,3 +99,22 @@ func TestALeaderlessPartitionDoesNotStarveTheOthers(t *testing.T) {
 		expectEqual(c.t, Reason(<-c.result), "LEADER_NOT_AVAILABLE")
 	}, func(c *consuming) { c.client.log = leaderless{c.client.log} })
 }
+
+func TestUntilEndWaitsForAnUnownedPartitionOnlyWhileAllEndsAreKnown(t *testing.T) {
+	for _, endIsMissing := range []bool{false, true} {
+		consumeTest(t, ConsumeOptions{UntilEnd: true}, 2, func(c *consuming) {
+			c.owners.Store(parse[pb.Owners](`members {member: "` + c.join.Member + `"} unowned: 1`))
+			expectEqual(c.t, len(c.live(defaultTimeout-2*endQueryPatience)), 0)
+			if requests := c.live(time.Minute); !endIsMissing {
+				expectEqual(c.t, len(requests), 0)
+				return
+			}
+			c.end(nil)
+			expectEqual(c.t, Reason(<-c.result), "LEADER_NOT_AVAILABLE")
+		}, func(c *consuming) {
+			if endIsMissing {
+				c.client.log = leaderless{c.client.log}
+			}
+		})
+	}
+}

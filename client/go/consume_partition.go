@@ -51,7 +51,7 @@ func (k *consumer) work(ctx context.Context, shard *Shard) error {
 	if failure == nil || writing.Err() != nil || failure.Is(ErrFenced) {
 		return nil
 	}
-	failure = failure.during("consume " + p.at.String() + " in group " + k.group)
+	failure = k.describeAt(p.at, failure)
 	if isOfWholeTopic(failure) {
 		k.fail(failure)
 		return nil

@@ -488,7 +488,6 @@ func TestUntilEndWaitsForPartitionsThatMayStillCome(t *testing.T) {
 		`members {` + own + `} members {` + other + ` disconnected: true}`: false,
 		`members {` + own + `} members {` + other + ` leaving: true}`:      false,
 		`members {` + own + ` standby: 0} members {` + other + `}`:         false,
-		`members {` + own + `} unowned: 0`:                                 false,
 		`members {` + own + ` partitions {partition: 0}}`:                  false,
 		`members {member: "me" partitions {partition: 1 token: 11}}`:       false,
 		`members {` + other + `}`:                                          false,

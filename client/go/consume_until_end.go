@@ -79,21 +79,41 @@ func (k *consumer) stopAtEnd(ctx context.Context) {
 			continue
 		}
 		owners, err := k.client.Owners(ctx, k.group, k.topic)
-		if failure, failed := errors.AsType[*Error](err); failed && isOfWholeTopic(failure) {
+		switch failure, failed := errors.AsType[*Error](err); {
+		case failed && isOfWholeTopic(failure):
 			k.fail(failure)
-		} else if !failed && k.isAtEnd(owners) {
+		case ctx.Err() != nil, !failed && !k.isAtEnd(owners):
+		case failed || len(owners.Unowned) > 0:
+			k.stopIfAnEndIsMissing()
+		default:
 			k.stop()
 		}
 		pause = min(2*pause, endCheckMax)
 	}
 }
 
-// isAtEnd is false while a partition may still come to this member, such as that of a killed one.
+// stopIfAnEndIsMissing waits for no further grant once the call is certain to be incomplete. The
+// outage that hides an end often leaves partitions of the group without a leader too.
+func (k *consumer) stopIfAnEndIsMissing() {
+	for index := range k.ends {
+		select {
+		case <-k.ends[index].done:
+			if failure := k.ends[index].failure; failure != nil && time.Since(k.began) >= defaultTimeout {
+				at := partitionName{k.topic, uint32(index)}
+				k.setAsideFailure.CompareAndSwap(nil, k.describeAt(at, failure))
+				k.stop()
+			}
+		default:
+		}
+	}
+}
+
+// isAtEnd is false while a partition may still come from another member, such as a killed one.
 func (k *consumer) isAtEnd(owners Owners) bool {
 	own := slices.IndexFunc(owners.Members, func(m Member) bool { return m.ID == k.options.Member })
 	givesUp := func(m Member) bool { return (m.Disconnected || m.Leaving) && len(m.Shards) > 0 }
 	if own < 0 || len(owners.Members[own].Standby) > 0 && !k.keepsStandbys.Load() ||
-		len(owners.Unowned) > 0 || slices.ContainsFunc(owners.Members, givesUp) {
+		slices.ContainsFunc(owners.Members, givesUp) {
 		return false
 	}
 	for partition, token := range owners.Members[own].Shards {

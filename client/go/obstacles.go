@@ -17,6 +17,8 @@ const (
 	obstacleAgeMin        = 5 * time.Second
 	obstacleCheckInterval = 2 * time.Second
 	unownedCheckInterval  = 5 * time.Second
+	// The members of a large group together ask their coordinator only once in this time.
+	unownedCheckShare = 250 * time.Millisecond
 )
 
 var (
@@ -122,7 +124,7 @@ func (m *member) watchUnowned(ctx context.Context) {
 		} else {
 			m.obstacles.clear(waiter)
 		}
-		// The members of a large group must not flood their coordinator.
-		before, pause = owners.Unowned, unownedCheckInterval*time.Duration(1+len(owners.Members)/100)
+		before = owners.Unowned
+		pause = max(unownedCheckInterval, unownedCheckShare*time.Duration(len(owners.Members)))
 	}
 }

@@ -5,12 +5,15 @@ package quorum
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 )
 
@@ -103,6 +106,29 @@ func TestAMemberWarnsOfPartitionsThatStayUnowned(t *testing.T) {
 		l.owners.Store(&pb.Owners{Unowned: []uint32{2}})
 		l.expectBlocked(func() { l.owners.Store(nil) }, "t:2", "unowned")
 	})
+}
+
+// countedOwners counts the questions for a group of 400 members.
+type countedOwners struct {
+	pb.LeadServiceClient
+	calls *atomic.Int32
+}
+
+func (c countedOwners) DescribeOwners(
+	context.Context, *pb.DescribeOwnersRequest, ...grpc.CallOption,
+) (*pb.DescribeOwnersResponse, error) {
+	c.calls.Add(1)
+	members := slices.Repeat([]*pb.Owners_Member{{}}, 400)
+	return &pb.DescribeOwnersResponse{Owners: &pb.Owners{Members: members, Unowned: []uint32{0}}}, nil
+}
+
+func TestALargeGroupAsksForItsOwnersFourTimesASecond(t *testing.T) {
+	var calls atomic.Int32
+	consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
+		c.say(`joined {` + joined + ` partition_count: 2}`)
+		c.live(250 * time.Second)
+		expectEqual(c.t, calls.Load(), 3)
+	}, func(c *consuming) { c.client.lead = countedOwners{c.client.lead, &calls} })
 }
 
 func TestAConsumerOfALeaderlessPartitionWarns(t *testing.T) {
