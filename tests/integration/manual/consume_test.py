@@ -22,6 +22,7 @@ from operations_document import Block, Shell
 
 PROMTOOL = os.path.abspath(sys.argv[3])
 PAGE = Path(ROOT, "docs/consume.md").read_text()
+RULES = Path(ROOT, "deploy/chart/monitoring/rules.yaml")
 FENCED = re.compile(r"(?s)```(\w+)\n(.*?)```")
 RECORDS = re.compile(r"\b(?:ann|bob|eve|joe|declined|kim|lea)\b")
 NODES = "127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103"
@@ -79,9 +80,13 @@ class ConsumeTest(unittest.TestCase):
         return cls.shell.run(Block(commands, expected))
 
     def test_no_step_of_the_page_repeats_a_record(self):
-        for title, step, wanted in [("With any command", 1, ["joe"]), ("Skip a record", 1, ["kim"]),
+        for title, step, wanted in [("With any command", 1, ["joe"]),
+                                    ("Under systemd or cron", 0, []),
+                                    ("Skip a record", 1, ["kim"]),
                                     ("Carry a group over a restore", 0, ["lea"])]:
             self.assertEqual(RECORDS.findall(self.printed[title][step]), wanted, title)
+        self.assertCountEqual(RECORDS.findall(self.printed["Start again"][0]),
+                              ["ann", "bob", "joe", "eve", "declined", "kim"])
         self.assertEqual(self.bash("./dev ctl consume payments --group=billing --until-end -- "
                                    "cat 2>/dev/null"), "")
 
@@ -109,33 +114,63 @@ class ConsumeTest(unittest.TestCase):
             """)
             self.assertEqual(self.bash("cat charged"), f"{order}\n")
 
-    def test_the_alert_fires_for_old_records_gone_positions_and_missing_data(self):
+    def test_the_shipped_alert_reads_the_file_of_the_page(self):
         lines = (self.clone / ".quorum/lag.prom").read_text().splitlines()
-        samples = dict(line.split() for line in lines)
-        labels = '{topic="payments",group="billing",partition="1"}'
-        age, blocked = f"consumer_lag_seconds{labels}", f"consumer_blocked{labels}"
+        samples = dict(line.split() for line in lines if not line.startswith("#"))
+        labels = '{group="billing",topic="payments",partition="1"}'
+        age, blocked = (f"quorumctl_consumer_{name}{labels}" for name in ("lag_seconds", "blocked"))
         self.assertGreater(float(samples[age]), 0)
         self.assertEqual(float(samples[age.replace('"1"', '"0"')]), 0)
-        cases = [(samples, 0), (samples | {age: 601}, 1), (samples | {blocked: 1}, 1), ({}, 1)]
-        (self.clone / "rules.yaml").write_text(dict(FENCED.findall(PAGE))["yaml"])
-        (self.clone / "cases.json").write_text(json.dumps({"rule_files": ["rules.yaml"], "tests": [{
+        # The clock of promtool starts at 0.
+        samples |= {age: 1, "quorumctl_lag_timestamp_seconds": 0}
+        cases = [(samples, 0), (samples | {age: 601}, 1), (samples | {blocked: 1}, 1), ({}, 0)]
+        alerts = 'ALERTS{alertname="QuorumConsumerGroupStuck",alertstate="firing"}'
+        (self.clone / "cases.json").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
             "interval": "1m",
             "input_series": [{"series": name, "values": f"{value}+0x10"}
                              for name, value in series.items()],
             "promql_expr_test": [{
-                "expr": 'count(ALERTS{alertstate="firing"}) or vector(0)', "eval_time": "8m",
+                "expr": f"count({alerts}) or vector(0)", "eval_time": "8m",
                 "exp_samples": [{"labels": "{}", "value": firing}]}],
         } for series, firing in cases]}))
         self.bash(f"{PROMTOOL} test rules cases.json")
 
-    def test_the_filter_reports_a_position_that_is_gone(self):
-        export = blocks("Watch the lag")[1].commands.replace("billing", "gone")
+    def test_the_job_reports_a_position_that_is_gone(self):
+        export = blocks("Watch the lag")[1].commands.replace("/lag.", "/x.")
         self.bash(f"""
             quorumctl topic create gone --partitions=2 --config=cleanup.policy=compact
-            quorumctl put gone:1 payments '{{"offset":"1000"}}'
-            {export.replace("lag.", "x.")}
+            quorumctl put gone:0 payments '{{"offset":"1000"}}'
+            (set +e; {export})
             cat .quorum/x.prom
-        """, 'consumer_blocked{topic="payments",group="gone",partition="1"} 1')
+        """, 'quorumctl_consumer_blocked{group="gone",topic="payments",partition="0"} 1')
+
+    def test_a_stop_as_the_page_advises_lets_the_command_finish(self):
+        unit = re.search(r"(?m)^ExecStart=quorumctl (.*) /opt/", PAGE)[1]
+        cron = blocks("Under systemd or cron")[0].commands.removesuffix(" cat")
+        self.bash("quorumctl topic create stops; quorumctl topic create stops-group "
+                  "--config=cleanup.policy=compact")
+        # KillMode=mixed signals the main process alone, and `timeout` passes a signal on.
+        for launcher in (f"quorumctl {unit}", cron):
+            command = launcher.replace("payments", "stops").replace("billing", "stops-group")
+            self.bash(f"""
+                rm -f began stopped finished
+                quorumctl append stops:0 slow
+                {command} --kill-after=5m sh -c 'cat; touch began
+                  until [ -e stopped ]; do sleep 0.1; done; touch finished' & member=$!
+                await '[ -e began ]'
+                kill $member
+                touch stopped
+                wait $member
+                [ -e finished ]
+                is_current stops stops-group
+            """.replace("-- --kill-after=5m", "--kill-after=5m --"))
+
+    def test_a_handler_gets_the_headers(self):
+        self.bash("""
+            quorumctl topic create traced
+            quorumctl append traced:0 --header=traceparent=00-abc order
+            quorumctl consume traced --group=tracer --create --until-end -o json-text -- cat
+        """, "traceparent", "00-abc")
 
     def test_the_stub_resumes_and_shares_its_position(self):
         self.assertEqual(self.bash("poll 1"), "")

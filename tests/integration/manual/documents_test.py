@@ -36,9 +36,11 @@ def bullets(text):
 
 
 def promises():
-    """Yields a folder and a bullet: all of SECURITY.md, and the promises of guarantees.md."""
+    """Yields a folder and a bullet: the promises of guarantees.md, testing.md and SECURITY.md."""
     for bullet in bullets(read("docs/guarantees.md").split("\n## Not promised")[0]):
         yield "docs", bullet
+    for bullet in bullets(sections("docs/internals/testing.md")["Further guarantees"]):
+        yield "docs/internals", bullet
     for bullet in bullets(read("SECURITY.md")):
         yield ".", bullet
 
@@ -228,13 +230,13 @@ class QuotesTest(unittest.TestCase):
         def stripped(text):
             return "\n".join(line.strip() for line in text.splitlines())
 
-        for page, program in (("README.md", "lead"), ("docs/tutorial.md", "scheduler"),
+        for page, program in (("README.md", "controlplane"), ("docs/tutorial.md", "scheduler"),
                               ("docs/start.md", "deploy"), ("docs/machine.md", "locks")):
             files = glob.glob(f"client/examples/go/{program}/*.go", root_dir=ROOT)
             blocks = re.findall(r"(?s)```go\n(.*?)```", read(page))
             self.assertTrue(blocks)
-            for block in blocks:
-                self.assertIn(stripped(block), stripped("".join(map(read, files))))
+            for part in (part for block in blocks for part in block.split("// ...\n")):
+                self.assertIn(stripped(part), stripped("".join(map(read, files))))
 
 
 class OperationsTest(unittest.TestCase):

@@ -35,7 +35,7 @@ def download():
     tools = ["go", "grpcurl", "bazel", "cxx", "python"]
     go = subprocess.check_output(["./dev", "toolchain", *tools], cwd=ROOT, text=True).split("\n")[0]
     subprocess.run([f"{go}/bin/go", "build", "-C", "client/examples/go", "-buildvcs=false",
-                    "./deploy", "./lead", "./locks", "./scheduler"], cwd=ROOT, check=True)
+                    "./controlplane", "./deploy", "./locks", "./scheduler"], cwd=ROOT, check=True)
 
 
 def make_clone(clone):

@@ -1,4 +1,4 @@
-"""Tests what first_hour_test.py leaves out of docs/tutorial.md, and the controller of the README.
+"""Tests what first_hour_test.py leaves out of docs/tutorial.md, and the example `lead`.
 
 usage: tutorial_test.py QUORUMD QUORUMCTL
 """
@@ -71,7 +71,7 @@ class TutorialTest(unittest.TestCase):
         self.assertEqual(decided, 60)
         self.assertGreater(min(after), max(before))
 
-    def test_the_controller_of_the_readme_makes_only_the_missing_decisions(self) -> None:
+    def test_the_smallest_controller_makes_only_the_missing_decisions(self) -> None:
         printed = self.shell().run(Block("""
             go build -C client/examples/go -o $TMPDIR/lead ./lead
             quorumd dev --listen-address=127.0.0.1:7111 &

@@ -1,4 +1,4 @@
-// Command lead is the controller of the README. Its copies share the partitions of the topic
+// Command lead is the smallest controller. Its copies share the partitions of the topic
 // "orders", and make one decision in each.
 //
 // usage: lead HOST:PORT,...

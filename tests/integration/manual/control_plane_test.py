@@ -1,0 +1,126 @@
+"""Runs docs/control-plane.md as it is written, with the reconciler in Go and with that in Python.
+
+usage: control_plane_test.py QUORUMD QUORUMCTL PYTHON
+
+PYTHON has the packages that the Python library needs.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import case_report
+import first_hour_test
+import operations_document
+from generated_stubs import ROOT
+from operations_document import Block, Shell
+
+PYTHON = os.path.abspath(sys.argv[3])
+PAGE = Path(ROOT, "docs/control-plane.md").read_text()
+FENCED = re.compile(r"(?s)```(\w+)\n(.*?)```")
+BLOCKS = list(operations_document._blocks(FENCED.sub("", PAGE)))
+TRAIL = ['{"spec":"small"}', '{"spec":"small","status":"small"}',
+         '{"spec":"large","status":"small"}', '{"spec":"large","status":"large"}',
+         '{"spec":"large","status":"large","deleting":true}', "deleted"]
+
+
+def download() -> None:
+    """The page downloads these on first use, but the test has no network."""
+    subprocess.run(["bash", "-ec", """
+        ./dev toolchain grpcurl bazel cxx python
+        go="$(./dev toolchain go)/bin/go"
+        "$go" list -C client/examples/go -buildvcs=false -deps ./controlplane
+    """], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
+
+
+class ControlPlaneTest(unittest.TestCase):
+    def start_cluster(self) -> None:
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.clone = folder / "clone"
+        first_hour_test.make_clone(self.clone)
+        self.shell = self.enterContext(Shell(str(folder), []))
+        self.bash(f"""
+            set -u
+            unset QUORUM_CLUSTER_DIR
+            cd {self.clone}
+            modules=$("$(./dev toolchain go)/bin/go" env GOMODCACHE)
+            export GOPROXY=file://$modules/cache/download GOSUMDB=off no_proxy=127.0.0.1
+            export TMPDIR={folder}
+            ./dev up --detach
+        """)
+        # The next case needs the ports, even if this one has ended the shell.
+        self.addCleanup(subprocess.run, ["env", "-u", "QUORUM_CLUSTER_DIR", "./dev", "down"],
+                        cwd=self.clone, check=True, stdout=subprocess.DEVNULL)
+
+    def bash(self, commands: str, *expected: str) -> str:
+        return self.shell.run(Block(commands, expected))
+
+    def check_page(self, blocks: list[Block]) -> None:
+        printed = "".join(map(self.shell.run, blocks))
+        self.assertEqual(re.findall(r"(?m)^acme/db1 (.*)", printed), TRAIL)
+        self.bash("wait $second")
+        self.assertEqual(os.listdir(self.clone / ".quorum/world"), [])
+
+    def check_that_a_failing_object_starves_no_other(self) -> None:
+        self.bash("""
+            mkdir -p .quorum/world/acme.bad/obstacle
+            for name in bad good; do ./dev ctl put tenants acme/$name '{"spec":"small"}'; done
+            $reconciler 127.0.0.1:7101 third .quorum/world >reconciled & third=$!
+            until grep 'acme/bad: failed' reconciled && grep 'acme/good: ready' reconciled; do
+              sleep 0.1
+            done
+            rm -r .quorum/world/acme.bad
+            until ./dev ctl get tenants acme/bad | grep status; do sleep 0.1; done
+            kill $third
+            wait $third
+        """)
+        self.assertEqual((self.clone / ".quorum/world/acme.bad").read_text(), "small")
+
+    def check_that_the_stub_is_conditional_and_fenced(self) -> None:
+        self.bash('call LogService/Append <<<"$append"', '"duplicate": true')
+        later = "jq '.producer.baseSequence = 1' <<<\"$append\" | call LogService/Append || true"
+        self.bash(later, "OFFSET_MISMATCH")
+        self.bash(f"""
+            jq '{{topic, partition, name: "by-hand"}}' <<<"$append" | call LogService/InitProducer
+            {later}
+        """, "PRODUCER_FENCED")
+
+    def test_with_go(self) -> None:
+        self.start_cluster()
+        self.check_page(BLOCKS)
+        self.check_that_the_stub_is_conditional_and_fenced()
+        self.check_that_a_failing_object_starves_no_other()
+
+    def test_with_python(self) -> None:
+        self.start_cluster()
+        shutil.copytree(Path(ROOT, "client/examples/python"), self.clone / "client/examples/python",
+                        ignore=shutil.ignore_patterns("venv"))
+        python = self.clone / "venv/bin/python"
+        python.parent.mkdir(parents=True)
+        python.write_text(f'#!/bin/sh\nPYTHONPATH={ROOT}/client/python exec {PYTHON} -B "$@"\n')
+        python.chmod(0o755)
+        choice = Block(dict(FENCED.findall(PAGE))["sh"], [])
+        self.check_page([choice if "reconciler=" in block.commands else block for block in BLOCKS])
+        self.check_that_a_failing_object_starves_no_other()
+
+    def test_the_quotes_are_parts_of_the_programs(self) -> None:
+        def stripped(text: str) -> str:
+            return "\n".join(line.strip() for line in text.strip().splitlines())
+
+        quotes = re.findall(r"(?s)\]\((\S+)\):\n\n```(?:go|python)\n(.*?)```", PAGE)
+        self.assertEqual(len(quotes), 2)
+        for path, quote in quotes:
+            for part in re.split(r"(?://|#) \.\.\.\n", quote):
+                self.assertIn(stripped(part), stripped(Path(ROOT, "docs", path).read_text()), path)
+
+
+if __name__ == "__main__":
+    if "QUORUM_OPERATIONS" not in os.environ:
+        download()
+    operations_document.enter_namespaces("--mount-proc")
+    case_report.main()
