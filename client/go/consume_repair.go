@@ -79,8 +79,8 @@ func (p *consumption) repair(failure *Error, isMissing bool) string {
 		advice = p.advise(purpose, Position{TopicID: first.TopicID, Offset: first.Offset})
 	}
 	if failure.Is(ErrTopicReplaced) {
-		return `if the topic was restored, carry the group over (docs/consume.md, "Carry a group ` +
-			`over a restore"); otherwise, ` + advice
+		return `if the topic was restored, carry the group over (` +
+			`docs/consume.md, "Carry a group over a restore"); otherwise, ` + advice
 	}
 	return advice
 }

@@ -35,8 +35,8 @@ _VALUE_BYTES_SHOWN = 100
 _GONE = {"OFFSET_OUT_OF_RANGE", "RECORDS_LOST", "TOPIC_REPLACED"}
 _REPEAT_ALL = "to start at the first retained record, which repeats every record"
 _CARRY_OVER = (
-    'if the topic was restored, carry the group over (docs/consume.md, "Carry a group over a '
-    f'restore"); otherwise, {_REPEAT_ALL}'
+    "if the topic was restored, carry the group over ("
+    f'docs/consume.md, "Carry a group over a restore"); otherwise, {_REPEAT_ALL}'
 )
 
 
