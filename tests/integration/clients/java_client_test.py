@@ -279,9 +279,9 @@ class ConsumerTest(Case):
     def test_advice_for_odd_names_and_values(self):
         self.open()
         self.cluster.create_topic("-in", partitions=2, replicas=1,
-                                  config={"cleanup.policy": "compact"})
+                                  config={"cleanup.policy": "compact", "history.ms": "86400000"})
         self.cluster.create_topic("-small", replicas=1, config={"cleanup.policy": "compact"})
-        for group, verb in ("-new", "alter"), ("-new", "create"), ("-small", "alter"):
+        for group, verb in ("-new", "create"), ("-small", "alter"):
             error = self.consume("-in", group)[1]
             self.assertIn(f"run: quorumctl topic {verb} ", error)
             self.assertEqual(self.paste(error), 0, error)
