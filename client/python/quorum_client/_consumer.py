@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import threading
+import time
 
 from ._attempts import ENDLESS_SECONDS
 from ._backlog import Intake
@@ -18,6 +19,8 @@ from ._values import Owners, Position, Topic
 
 _LOG = logging.getLogger("quorum_client")
 _DESCRIBE_SECONDS = 4.0
+# The other partitions wait so long for the end of one, because it may have no leader.
+_END_SECONDS = 1.0
 _OWNERS_SECONDS_FIRST = 0.1
 _OWNERS_SECONDS_MAX = 1.0
 _OF_WHOLE_TOPIC = {"ACCESS_DENIED", "UNAUTHENTICATED", "UNKNOWN_TOPIC_OR_PARTITION"}
@@ -43,7 +46,7 @@ class Consumer:
         self._grown = asyncio.Event()
         self._keeps_standbys = False
         # For `until_end`: the end of each partition, and the grant that has reached it.
-        self._ends: list[Position | QuorumError] = []
+        self._ends: list[asyncio.Task[Position | QuorumError]] = []
         self._finished: dict[int, ShardCore] = {}
         # A partition that has failed counts as finished, so that it does not starve the others.
         self._failed: set[int] = set()
@@ -58,13 +61,15 @@ class Consumer:
 
     async def _run(self) -> BaseException | None:
         await self._prepare()
-        if self.member.is_leaving:
-            return None
-        tasks = [asyncio.create_task(self._follow_topics())]
-        if self._options.until_end:
-            tasks.append(asyncio.create_task(self._leave_at_end()))
+        tasks: list[asyncio.Task[object]] = [asyncio.create_task(self._follow_topics())]
         try:
-            error = await self._client.run_member(self.member)
+            if self._options.until_end:
+                self._ends = [asyncio.create_task(self._end_of(one)) for one in range(self._count)]
+                tasks += self._ends
+                deadline = time.monotonic() + self._client.timeout
+                await asyncio.wait(self._ends, timeout=_END_SECONDS)
+                tasks.append(asyncio.create_task(self._leave_at_end(deadline)))
+            error = None if self.member.is_leaving else await self._client.run_member(self.member)
         finally:
             for task in tasks:
                 task.cancel()
@@ -74,7 +79,7 @@ class Consumer:
     async def _stalls(self) -> Stalls:
         stalls = self._feeds.stalls()
         stalls.update({explain: explain() for explain in self._shared.waits})
-        return stalls | await self.member.stalls(asks_for_owners=self._options.until_end)
+        return stalls | await self.member.stalls()
 
     def _end(self, error: BaseException) -> None:
         self._keep(error)
@@ -97,17 +102,6 @@ class Consumer:
         await self._check_group(topic)
         self._first_count = self._count = topic.partitions
         self._shared.is_compacted = is_compacted(topic)
-        if not options.until_end:
-            return
-        try:
-            async with asyncio.TaskGroup() as tasks:
-                ends = [tasks.create_task(self._end_of(one)) for one in range(self._count)]
-        except ExceptionGroup as errors:
-            raise errors.exceptions[0] from None
-        self._ends = [end.result() for end in ends]
-        failures = [end for end in self._ends if isinstance(end, QuorumError)]
-        if len(failures) == len(ends):
-            raise failures[0]
 
     async def _check_group(self, topic: Topic) -> None:
         name = self._options.group
@@ -122,12 +116,11 @@ class Consumer:
         self._keeps_standbys = group.config.get("lead.standbys") == "1"
 
     async def _end_of(self, partition: int) -> Position | QuorumError:
-        """Raises only an error of the whole topic."""
         try:
             return await self._shared.end_of(partition)
         except QuorumError as error:
-            if error.reason in _OF_WHOLE_TOPIC:
-                raise
+            if error.reason in _OF_WHOLE_TOPIC and not self.member.is_leaving:
+                self._end(error)
             text = f"{self._options.name_of(partition)}: {error.message}"
             return type(error)(text, error.code, error.reason, error.metadata)
 
@@ -136,7 +129,7 @@ class Consumer:
         while True:
             await asyncio.sleep(_DESCRIBE_SECONDS)
             try:
-                topic = await self._client.describe_topic(self._options.topic)
+                check_input(topic := await self._client.describe_topic(self._options.topic))
                 self._shared.is_compacted = is_compacted(topic)
                 if topic.partitions != self._count:
                     await self._check_group(topic)
@@ -153,7 +146,7 @@ class Consumer:
 
     # --- the end ---
 
-    async def _leave_at_end(self) -> None:
+    async def _leave_at_end(self, ends_deadline: float) -> None:
         pause = _OWNERS_SECONDS_FIRST
         while True:
             await asyncio.sleep(pause)
@@ -167,13 +160,19 @@ class Consumer:
                 if error.reason in _OF_WHOLE_TOPIC:
                     return self._end(error)
                 continue
-            if not self._busy and self._has_all_its_partitions(owners):
+            if self._busy or not self._has_all_its_partitions(owners):
+                continue
+            if not owners.unowned:
                 return self.member.leave()
+            # The outage that hides an end often leaves partitions of the group unowned too.
+            for end in self._ends if time.monotonic() >= ends_deadline else []:
+                if end.done() and isinstance(missing := end.result(), QuorumError):
+                    return self.member.leave() if self._error else self._end(missing)
 
     def _has_all_its_partitions(self, owners: Owners) -> bool:
         """Grants come one by one, and those of a killed predecessor only after a grace period."""
         me = next((one for one in owners.members if one.member == self.member.id), None)
-        if me is None or owners.unowned or (me.standby and not self._keeps_standbys):
+        if me is None or (me.standby and not self._keeps_standbys):
             return False
         if any(one.tokens and (one.disconnected or one.leaving) for one in owners.members):
             return False
@@ -214,7 +213,7 @@ class Consumer:
         if options.until_end:
             if partition >= len(self._ends) or partition in self._failed:
                 return True
-            if isinstance(found := self._ends[partition], QuorumError):
+            if isinstance(found := await asyncio.shield(self._ends[partition]), QuorumError):
                 raise found
             end = found.offset
         while partition >= self._count:

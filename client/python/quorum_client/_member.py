@@ -32,7 +32,7 @@ from ._replica import Replica
 from ._rows import Rows, check_bytes_max
 from ._session import Session
 from ._shard import Lease, ShardCore
-from ._stalls import LOOK_SECONDS, Stalls
+from ._stalls import LOOK_SECONDS, Stalls, UnownedWatch
 from ._v1.lead_pb2 import Holding, LeadRequest, LeadResponse
 from ._values import OnError, Position, TableState, check_flag, check_text, check_timeout
 
@@ -112,6 +112,8 @@ class Member:
         self._feeds = Feeds(nodes, ENDLESS_SECONDS, worked=True)
         self._gatherer = Gatherer(nodes)
         self._topic_id: int | None = None
+        self._partitions = 0
+        self._unowned = UnownedWatch()
         self._shards: dict[int, ShardCore] = {}
         # One task for each grant. It outlives the grant while the function runs.
         self._tasks: set[asyncio.Task[None]] = set()
@@ -188,8 +190,8 @@ class Member:
         """The next failure of the partition gets the shortest pause."""
         self._pauses.reset(partition)
 
-    async def stalls(self, asks_for_owners: bool = False) -> Stalls:
-        """A refused grant reaches no member, so one without grants looks for unowned partitions."""
+    async def stalls(self) -> Stalls:
+        """A refused grant reaches no member, so only the coordinator knows unowned partitions."""
         topic, stalls = self._join.topic, self._feeds.stalls()
         for shard in self._shards.values():
             stalls |= shard.producer.stalls()
@@ -197,10 +199,15 @@ class Member:
             return stalls
         if self._session.stall is not None:
             stalls[self._session] = f"the coordinator at {topic}:0: {self._session.stall}"
-        elif asks_for_owners or not self._shards:
+        if self._session.stall is not None or len(self._shards) >= self._partitions:
+            self._unowned.note(None)
+        elif self._unowned.look():
+            owners = None
             with contextlib.suppress(QuorumError):
                 owners = await describe_owners(self._nodes, topic, self._join.name, LOOK_SECONDS)
-                stalls |= {one: f"{topic}:{one}: {_UNOWNED}" for one in owners.unowned}
+            self._unowned.note(owners)
+        if (unowned := self._unowned.partition) is not None:
+            stalls[unowned] = f"{topic}:{unowned}: {_UNOWNED}"
         return stalls
 
     def leave(self) -> None:
@@ -289,7 +296,7 @@ class Member:
             self._lose(shard)
 
     def _on_joined(self, joined: LeadResponse.Joined) -> None:
-        self._topic_id = joined.topic_id or None
+        self._topic_id, self._partitions = joined.topic_id or None, joined.partition_count
         self.group_timeout = joined.timeout.ToNanoseconds() / 1e9
         self._keep_only(self._named(joined.claims))
         if self.has_left():

@@ -20,6 +20,7 @@ from unittest import mock
 import case_report
 import quorum_client as quorum
 from quorum_client import Batch, HandlerError, NewRecord, RecordsGoneError, RefusedError, aio
+from quorum_client._consumer import Consumer
 from quorum_client._partition_consumer import Shared
 from quorum_client.testing import DevNode
 from support import ROOT, WAIT, until
@@ -175,14 +176,39 @@ class ConsumeTest(WithGroup):
     def test_with_until_end_a_partition_without_an_end_does_not_starve_the_other(self) -> None:
         async def end_of(shared: Shared, partition: int) -> quorum.Position:
             if partition == 0:
+                await asyncio.to_thread(until, "the other one is read", lambda: self.values(1))
                 raise RefusedError("no leader", reason="LEADER_NOT_AVAILABLE")
             return await real(shared, partition)
 
         real = Shared.end_of
+        self.enterContext(mock.patch("quorum_client._consumer._END_SECONDS", 0))
         self.append(self.topic, 1, "good")
         with mock.patch.object(Shared, "end_of", end_of):
             self.assertRaisesRegex(RefusedError, f"{self.topic}:0 .*no leader", self.drain)
         self.assertEqual(self.values(1), [b"good"])
+
+    def test_with_until_end_a_missing_end_limits_the_wait_for_unowned_partitions(self) -> None:
+        async def end_of(shared: Shared, partition: int) -> quorum.Position:
+            raise RefusedError("no leader", reason="LEADER_NOT_AVAILABLE")
+
+        def leave_at_end(consumer: Consumer, deadline: float) -> Any:
+            return real(consumer, 0)
+
+        real, idle = Consumer._leave_at_end, quorum.Owner("m", "", {}, (), False, False)
+        owners = mock.AsyncMock(return_value=quorum.Owners((idle,), (0, 1), 2))
+        self.enterContext(mock.patch.object(Shared, "end_of", end_of))
+        self.enterContext(mock.patch.object(Consumer, "_leave_at_end", leave_at_end))
+        self.enterContext(mock.patch.object(self.client._core, "owners", owners))
+        self.enterContext(mock.patch("quorum_client._member.Member._on_grant"))
+        self.assertRaisesRegex(RefusedError, f"{self.topic}:0 .*no leader", self.drain, member="m")
+
+    def test_an_input_that_loses_its_history_ends_the_call(self) -> None:
+        self.enterContext(mock.patch("quorum_client._consumer._DESCRIBE_SECONDS", 0.01))
+        self.append(self.topic, 0, "a")
+        running = self.start()
+        until("the member works", lambda: self.values(0))
+        with mock.patch("quorum_client._groups.is_compacted", return_value=True):
+            self.assertRaisesRegex(RefusedError, "no history.ms", running.result, WAIT)
 
     def test_only_a_stored_batch_resets_the_pause(self) -> None:
         def handle(batch: Batch) -> None:

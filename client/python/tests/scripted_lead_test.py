@@ -67,7 +67,7 @@ def alive(talk: Talk) -> None:
 def joined(talk: Talk, *claims: tuple[int, int], timeout: int = TIMEOUT) -> None:
     talk.say(joined={
         "claims": held(*claims)["partitions"], "topic_id": 7, "timeout": {"seconds": timeout},
-        "heartbeat_interval": {"seconds": TIMEOUT},
+        "heartbeat_interval": {"seconds": TIMEOUT}, "partition_count": 3,
     })
 
 

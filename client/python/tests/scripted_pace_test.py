@@ -15,7 +15,7 @@ import scripted_lead_test as scripts
 from quorum_client import Owners
 from quorum_client._member import Member
 from quorum_client._pace import BatchLimit
-from quorum_client._stalls import LOOK_SECONDS, StallNotices
+from quorum_client._stalls import LOOK_SECONDS, StallNotices, UnownedWatch
 from scripted_consume_test import START, records
 from scripted_lead_test import grant, held, send
 from scripted_node import Hold, fail, refuse
@@ -64,6 +64,22 @@ class NoticesTest(unittest.TestCase):
     def test_short_waits_cause_no_warning(self) -> None:
         self.assertEqual(self.warnings([{0: "a"}, {0: "a"}, {}] * 5), [])
         self.assertEqual(self.warnings([{number: "a"} for number in range(9)]), [])
+
+
+class UnownedWatchTest(unittest.TestCase):
+    def questions(self, members: int, *unowned: int) -> list[int]:
+        """The numbers of the looks that ask the coordinator."""
+        watch, looks = UnownedWatch(), []
+        for number in range(50):
+            if watch.look():
+                looks.append(number)
+                watch.note(Owners((mock.Mock(),) * members, unowned, 3))
+        return looks
+
+    def test_a_large_group_asks_rarely_except_to_confirm_a_suspicion(self) -> None:
+        self.assertEqual(self.questions(3)[:3], [0, 2, 4])
+        self.assertEqual(self.questions(400), [0, 40])
+        self.assertEqual(self.questions(400, 1, 2), [0, 1, 2, 42])
 
 
 class Warns(unittest.TestCase):
@@ -140,15 +156,15 @@ class LeadTest(Warns, scripts.Scripted):
         with self.warns("lead t in group lead is blocked", "UNAVAILABLE"):
             self.node.close()
 
-    def test_a_member_without_grants_names_only_partitions_that_are_unowned(self) -> None:
+    def test_a_member_that_lacks_partitions_names_only_those_that_are_unowned(self) -> None:
         owners = mock.AsyncMock(return_value=Owners((), (), 3))
         self.enterContext(mock.patch("quorum_client._member.describe_owners", owners))
         self.lead()
-        self.admit()
+        self.own(self.admit(), 0, 9)
         until("the member asks", lambda: owners.call_count)
         with self.assertNoLogs("quorum_client", "WARNING"):
-            enough = owners.call_count + 10
-            until("ten more looks", lambda: owners.call_count > enough)
+            enough = owners.call_count + 5
+            until("five more questions", lambda: owners.call_count > enough)
         with self.warns("blocked", "t:2: it stays unowned"):
             owners.return_value = Owners((), (2,), 3)
 
