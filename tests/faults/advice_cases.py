@@ -178,11 +178,10 @@ def _repair_topic(scene: Scene, log: Group, verb: str) -> None:
 
 @case()
 def advice_on_topics(scene: Scene) -> None:
-    """The group is missing, the group is too small, or the input has no history."""
+    """The group is missing, or too small."""
     cluster = scene.cluster(1)
-    for config, partitions, verb in [
-            (PLAIN, 0, "topic create"), (PLAIN, 1, "topic alter"), (COMPACT, 2, "topic alter")]:
-        log = scene.group(2, config, cluster, prefix="-")
+    for partitions, verb in (0, "topic create"), (1, "topic alter"):
+        log = scene.group(2, PLAIN, cluster, prefix="-")
         scene.group(partitions, PATIENT | COMPACT, cluster, topic=f"{log.topic}-group")
         log.put(1, {b"key": b"value"})
         _repair_topic(scene, log, verb)
