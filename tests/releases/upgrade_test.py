@@ -35,6 +35,7 @@ from mixed_cluster import (
     json_lines,
 )
 from stamped import PASSING, Stamp, connect, disconnect, info_of, open_channel, reason_of
+from stored_frames import COMPRESSED, PLAIN, await_forms, content_of, files_of, frames_in
 
 PATHS = [pathlib.Path(path).resolve() for path in sys.argv[1:5]]
 NEW_FLAGS = tuple(word for word in sys.argv[5:] if word.startswith("--"))
@@ -45,6 +46,8 @@ TABLE_KEYS = 20
 HOT_WRITERS = 3
 # Every second one names the version that it replaces.
 PUTTERS = 4
+# Every tenth value of `load` has this size, at which a leader of format level 7 compresses a batch.
+LARGE_BYTES = 3000
 
 
 def records_of(message):
@@ -92,7 +95,8 @@ class Writer(Client):
 
     def step(self):
         number = self.stamp.base_sequence
-        value = f"{self.stamp.producer_id:020}{number:0180}".encode()
+        size = LARGE_BYTES if self.topic == "load" and number % 10 == 0 else 200
+        value = f"{self.stamp.producer_id:020}{number:0{size - 20}}".encode()
         answer = self.stamp.append(self.log, value, b"%d" % (number % TABLE_KEYS))
         self.records.append((answer.base_offset, value))
         self.stamp = self.stamp.next()
@@ -388,6 +392,24 @@ class UpgradeTest(unittest.TestCase):
             last = [value for _, value in self.table.records[-TABLE_KEYS:]]
             self.assertEqual(sorted(set(values) & set(last)), last)
 
+    def last_large_value(self):
+        return next(value for _, value in self.writers[0].records[::-1]
+                    if len(value) == LARGE_BYTES)
+
+    def check_nothing_is_compressed(self):
+        """The old programs would take a compressed batch for corruption."""
+        for node in NODES:
+            directory = self.new.folder / f"node{node}"
+            self.assertEqual(await_forms(directory, self.last_large_value()), [PLAIN])
+            self.assertFalse([path for path in files_of(directory)
+                              if any(frames_in(content_of(path)))])
+
+    def await_compression(self):
+        """A leader learns of the new level a moment after `cluster upgrade` returns."""
+        for node in NODES:
+            wait_until(f"node {node} stores compressed batches", lambda node=node: await_forms(
+                self.new.folder / f"node{node}", self.last_large_value()) == [COMPRESSED])
+
     def roll_forward_back_and_forward(self):
         def check_level_seven(all_new=False):
             if self.level_seven:
@@ -427,8 +449,11 @@ class UpgradeTest(unittest.TestCase):
                 self.cluster.stop([2, 3])
                 self.cluster.start(self.new)
                 self.work("all nodes forward")
+            if not self.old.has_prefixes:
+                self.check_nothing_is_compressed()
             self.new.insist("quorumctl cluster upgrade")
             self.work("cluster upgrade")
+            self.await_compression()
             if not self.putters:
                 self.start_keys(self.new)
             if self.level_seven:
