@@ -146,24 +146,26 @@ class ConsumeTest(unittest.TestCase):
 
     def test_a_stop_as_the_page_advises_lets_the_command_finish(self):
         unit = re.search(r"(?m)^ExecStart=quorumctl (.*) /opt/", PAGE)[1]
+        stopped = re.search(r"SuccessExitStatus=(\d+)", PAGE)[1]
         cron = blocks("Under systemd or cron")[0].commands.removesuffix(" cat")
         self.bash("quorumctl topic create stops; quorumctl topic create stops-group "
                   "--config=cleanup.policy=compact")
         # KillMode=mixed signals the main process alone, and `timeout` passes a signal on.
         for launcher in (f"quorumctl {unit}", cron):
             command = launcher.replace("payments", "stops").replace("billing", "stops-group")
+            command = command.removesuffix(" --")
             self.bash(f"""
                 rm -f began stopped finished
                 quorumctl append stops:0 slow
-                {command} --kill-after=5m sh -c 'cat; touch began
+                {command} --kill-after=5m -- sh -c 'cat; touch began
                   until [ -e stopped ]; do sleep 0.1; done; touch finished' & member=$!
                 await '[ -e began ]'
                 kill $member
                 touch stopped
-                wait $member
+                wait $member || [ $? = {stopped} ]
                 [ -e finished ]
                 is_current stops stops-group
-            """.replace("-- --kill-after=5m", "--kill-after=5m --"))
+            """)
 
     def test_a_handler_gets_the_headers(self):
         self.bash("""

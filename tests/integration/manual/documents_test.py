@@ -96,7 +96,7 @@ def manual():
 def sections(page):
     """The text below each heading of a page, up to the next heading."""
     _, *parts = re.split(r"^#+ (.*)\n", read(page), flags=re.MULTILINE)
-    return dict(zip(parts[::2], parts[1::2]))
+    return dict(zip(parts[::2], parts[1::2], strict=True))
 
 
 def broken_links(path, text):
