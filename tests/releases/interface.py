@@ -188,7 +188,7 @@ COMMANDS_OF_HISTORY = [
 COMMANDS_OF_PREFIXES = [
     "quorumctl append --create signups:0 ada -o json",
     "quorumctl topic create mailer --config=cleanup.policy=compact -o json",
-    "quorumctl consume signups --group=mailer --until-end -o json",
+    "quorumctl consume signups --group=mailer --until-end -o json -- cat",
     "quorumctl lag signups --group=mailer -o json",
     "quorumctl topic create tenants --keys --partitions=8 --by-prefix -o json",
     "quorumctl put tenants acme/db1 small -o json",

@@ -213,19 +213,19 @@ class Examples:
         for old in leases.values():
             self.assertGreater(*((one.get("epoch", 0), one["token"]) for one in (new, old)))
 
-    def restored_orders(self, compacted: str) -> LocalCluster:
+    def restored_orders(self) -> LocalCluster:
         """Starts a node for this case alone, because other cases have the same topics."""
         folder = self.enterContext(tempfile.TemporaryDirectory())
         cluster = self.enterContext(LocalCluster(QUORUMD, folder, nodes=1, quorumctl=QUORUMCTL))
         cluster.start()
         for line in ("append --create orders:0 coffee", f"backup orders --to={folder}/backup",
-                     f"restore orders --from={folder}/backup --replace",
-                     f"topic create {compacted} --config=cleanup.policy=compact"):
+                     f"restore orders --from={folder}/backup --replace"):
             cluster.ctl(line)
         return cluster
 
     def check_consumer(self, *words: object) -> None:
-        cluster = self.restored_orders("billing")
+        cluster = self.restored_orders()
+        cluster.ctl("topic create billing --config=cleanup.policy=compact")
         for order, following in ("coffee", "juice"), ("juice", "water"):
             member = self.spawn(*words, cluster.addresses[1])
             wait_until(order, lambda: order in member.output())
@@ -236,7 +236,8 @@ class Examples:
 
     def check_pipeline(self, words: list[object], topics: list[str]) -> None:
         """The second run resumes at the position that the first has saved."""
-        cluster = self.restored_orders("invoices")
+        cluster = self.restored_orders()
+        cluster.ctl("topic create invoices")
 
         def results() -> list[str]:
             printed = cluster.ctl("tail invoices --until-end --linearizable -o raw")
