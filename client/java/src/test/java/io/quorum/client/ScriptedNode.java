@@ -16,6 +16,8 @@ import io.quorum.v1.AppendBatchRequest;
 import io.quorum.v1.AppendBatchResponse;
 import io.quorum.v1.DescribeClusterRequest;
 import io.quorum.v1.DescribeClusterResponse;
+import io.quorum.v1.DescribeOwnersRequest;
+import io.quorum.v1.DescribeOwnersResponse;
 import io.quorum.v1.DescribeTopicRequest;
 import io.quorum.v1.DescribeTopicResponse;
 import io.quorum.v1.GetRequest;
@@ -110,6 +112,8 @@ final class ScriptedNode implements AutoCloseable {
   volatile boolean knowsController;
   volatile boolean refusesIds;
   volatile boolean withholdsIds;
+  // No partition tells its end, and the member "m" gets no grant.
+  volatile boolean leaderless;
   volatile int partitions = 20;
   volatile long logEnd;
   volatile boolean answersHeartbeats = true;
@@ -283,6 +287,10 @@ final class ScriptedNode implements AutoCloseable {
     @Override
     public void listOffsets(
         ListOffsetsRequest request, StreamObserver<ListOffsetsResponse> answers) {
+      if (leaderless) {
+        answers.onError(Status.UNAVAILABLE.asException());
+        return;
+      }
       var answer = ListOffsetsResponse.newBuilder();
       answer.addTopicsBuilder().setTopicId(7).addPartitionsBuilder().setLatestOffset(logEnd);
       reply(answers, answer.build());
@@ -309,6 +317,14 @@ final class ScriptedNode implements AutoCloseable {
   /** Grants partition 0 with the producer 9, once. */
   private final class Lead extends LeadServiceGrpc.LeadServiceImplBase {
     @Override
+    public void describeOwners(
+        DescribeOwnersRequest request, StreamObserver<DescribeOwnersResponse> answers) {
+      var answer = DescribeOwnersResponse.newBuilder();
+      answer.getOwnersBuilder().addUnowned(0).addMembersBuilder().setMember("m");
+      reply(answers, answer.build());
+    }
+
+    @Override
     public StreamObserver<LeadRequest> lead(StreamObserver<LeadResponse> answers) {
       return onEach(
           request -> {
@@ -318,6 +334,9 @@ final class ScriptedNode implements AutoCloseable {
               joined.getTimeoutBuilder().setSeconds(600);
               joined.getHeartbeatIntervalBuilder().setSeconds(60);
               answers.onNext(answer.build());
+              if (leaderless) {
+                return;
+              }
               answer
                   .getGrantBuilder()
                   .addPartitionsBuilder()

@@ -4,7 +4,6 @@ import java.lang.System.Logger.Level;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
-import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
@@ -12,7 +11,7 @@ import org.jspecify.annotations.Nullable;
 final class BlockedWatch {
   private static final long LOOK_MS = 2500;
   // A failover takes less than these looks, and needs no warning.
-  private static final int LOOKS_TO_WARN = 3;
+  static final int LOOKS_TO_WARN = 3;
   private static final int LOOKS_BETWEEN_WARNINGS = 4;
 
   private final Cluster cluster;
@@ -26,9 +25,8 @@ final class BlockedWatch {
   private long looks;
   private long warnedAtLook = -LOOKS_BETWEEN_WARNINGS;
   private @Nullable UnaryCall<?, ?> question;
-  private List<Integer> unowned = List.of();
-  // The coordinator's last answer had an owner for each partition, and it has sent nothing since.
-  private boolean settled;
+  private final UnownedWatch unowned = new UnownedWatch();
+  private int partitions;
 
   /** Any thread may make the object. {@code claims} is a live view. */
   BlockedWatch(
@@ -56,8 +54,8 @@ final class BlockedWatch {
     }
   }
 
-  void onCoordinatorMessage() {
-    settled = false;
+  void onJoined(int partitionCount) {
+    partitions = partitionCount;
   }
 
   private void look() {
@@ -76,9 +74,9 @@ final class BlockedWatch {
       Log.write(Level.WARNING, text.formatted(topic, first.getKey(), others, first.getValue()));
     }
     // A grant that the log refuses reaches no member, so only the coordinator knows of it.
-    if (question == null
-        && session.isJoined()
-        && (!settled || (claims.isEmpty() && looks % 2 == 0))) {
+    if (!session.isJoined() || claims.size() >= partitions) {
+      unowned.forget();
+    } else if (question == null && unowned.look()) {
       askForOwners();
     }
   }
@@ -87,9 +85,10 @@ final class BlockedWatch {
   private Map<String, String> obstacles() {
     var found = new LinkedHashMap<String, String>();
     claims.forEach(shard -> shard.addObstacles(found));
-    if (session.isJoined()) {
+    Integer index = unowned.partition();
+    if (index != null && session.isJoined()) {
       String cause = "no member owns it; it may have no leader, or a full disk";
-      unowned.forEach(index -> found.putIfAbsent("" + new TopicPartition(topic, index), cause));
+      found.putIfAbsent("" + new TopicPartition(topic, index), cause);
     }
     Failure failure = session.obstacle();
     if (failure != null) {
@@ -101,18 +100,15 @@ final class BlockedWatch {
   private void askForOwners() {
     var call = Requests.describeOwners(cluster, topic, group);
     question = call;
-    settled = true;
     call.start(
         Retry.ATTEMPT_MS,
         answer -> {
           question = null;
-          unowned = List.copyOf(answer.getOwners().getUnownedList());
-          settled &= unowned.isEmpty();
+          unowned.note(answer.getOwners());
         },
         failure -> {
           question = null;
-          unowned = List.of();
-          settled &= !failure.isRetryable();
+          unowned.forget();
         });
   }
 }

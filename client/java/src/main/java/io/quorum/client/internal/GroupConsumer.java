@@ -31,6 +31,8 @@ import java.util.concurrent.atomic.AtomicInteger;
 final class GroupConsumer {
   private static final long CHECK_INTERVAL_MS = 3000;
   private static final long END_CHECK_INTERVAL_MS = 500;
+  // The other partitions wait so long for the end of one, because it may have no leader.
+  private static final long ENDS_MS = 2000;
   private static final Duration GROWTH_PAUSE = Duration.ofSeconds(1);
   // The codes with which the ends are unknown because of one partition, such as a leaderless one.
   private static final Set<Status.Code> UNANSWERED =
@@ -45,6 +47,7 @@ final class GroupConsumer {
   private final int partitionsAtStart;
   // Only with untilEnd: the end of each partition, and the grants that have reached theirs.
   private final List<Position> ends;
+  private final long endsDeadline;
   private final Map<Integer, Token> finished = new ConcurrentHashMap<>();
   private final Semaphore news = new Semaphore(0);
   private volatile int partitions;
@@ -62,6 +65,7 @@ final class GroupConsumer {
     compacted = shape.compacted();
     partitionsAtStart = shape.partitions();
     partitions = partitionsAtStart;
+    endsDeadline = Time.now() + client.timeoutMs;
     ends = options.untilEnd() ? readEnds() : List.of();
     feeds =
         new InputFeed.Shared(
@@ -85,15 +89,19 @@ final class GroupConsumer {
 
   /** Returns no ends if a partition does not answer. Each grant then asks for its own. */
   private List<Position> readEnds() {
-    var call = Requests.ends(client.cluster, group.input(), List.of());
     try {
-      return Requests.endsIn(call.await(Math.min(client.timeoutMs, Retry.ATTEMPT_MS)));
+      return askForEnds(ENDS_MS);
     } catch (QuorumException e) {
       if (!UNANSWERED.contains(e.code())) {
         throw e;
       }
       return List.of();
     }
+  }
+
+  private List<Position> askForEnds(long waitMs) {
+    var call = Requests.ends(client.cluster, group.input(), List.of());
+    return Requests.endsIn(call.await(Math.min(client.timeoutMs, waitMs)));
   }
 
   /** Notices an input that has grown, and with untilEnd the end. */
@@ -121,8 +129,8 @@ final class GroupConsumer {
       partitions = Math.max(partitions, shape.partitions());
       compacted = shape.compacted();
       lastCheckFailed = false;
-      if (options.untilEnd() && isAtEnd(client.owners(group.name(), group.input()), shape)) {
-        client.loop.execute(member::leave);
+      if (options.untilEnd()) {
+        leaveIfAtEnd(client.owners(group.name(), group.input()), shape);
       }
     } catch (QuorumException e) {
       boolean lasting =
@@ -135,6 +143,22 @@ final class GroupConsumer {
         Log.write(Level.DEBUG, "cannot check the topics of the group " + group.name(), e);
       }
       lastCheckFailed = lasting;
+    }
+  }
+
+  private void leaveIfAtEnd(Owners owners, ConsumerGroup.Shape shape) {
+    if (!isAtEnd(owners, shape)) {
+      return;
+    } else if (owners.unowned().isEmpty()) {
+      client.loop.execute(member::leave);
+    } else if (ends.isEmpty() && Time.now() >= endsDeadline) {
+      // The outage that hides an end often leaves partitions of the group unowned too.
+      try {
+        var unused = askForEnds(Retry.ATTEMPT_MS);
+      } catch (QuorumException e) {
+        client.loop.execute(() -> member.failLater(e));
+        client.loop.execute(member::leave);
+      }
     }
   }
 
@@ -151,7 +175,7 @@ final class GroupConsumer {
         return false;
       }
     }
-    return done && owners.unowned().isEmpty();
+    return done;
   }
 
   private void run(Shard granted) throws InterruptedException, PartitionFailure {

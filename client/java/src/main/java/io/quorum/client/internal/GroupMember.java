@@ -232,8 +232,8 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
 
   @Override
   public void onMessage(LeadResponse message) {
-    blocked.onCoordinatorMessage();
     if (message.hasJoined()) {
+      blocked.onJoined(message.getJoined().getPartitionCount());
       onJoined(message.getJoined());
     } else if (!stopped) {
       message.getStandby().getRemoveList().forEach(this::removeStandby);
