@@ -67,7 +67,7 @@ Output:
   - quorumctl copies each command's standard output in whole lines of up to 16 MiB, and stores the
     position after the copy. The unfinished line of a failed command is dropped.
   - Use --parallel=1 for binary output. The command then writes directly, as it does to a terminal.
-  - All commands share standard error.
+  - All commands share standard error. In the same pipe (2>&1), it can tear a line above 4 KiB.
 
 Events:
   - The command fails, or its output cannot be written: its partition pauses for 0.1 s to 10 s, and

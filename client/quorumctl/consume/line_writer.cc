@@ -2,10 +2,12 @@
 
 #include <poll.h>
 #include <pthread.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <climits>
 #include <csignal>
 #include <cstddef>
 #include <deque>
@@ -16,6 +18,18 @@
 #include "service/base/mutex.h"
 
 namespace quorum::client::quorumctl {
+namespace {
+
+// A pipe keeps only a write of up to PIPE_BUF bytes apart from those of other processes, such as
+// the commands' standard error after 2>&1. Returns the whole lines that fit, or one longer line.
+absl::string_view LinesForPipe(absl::string_view bytes) {
+  if (bytes.size() <= PIPE_BUF) return bytes;
+  size_t end = bytes.rfind('\n', PIPE_BUF - 1);
+  if (end == absl::string_view::npos) end = bytes.find('\n');
+  return end == absl::string_view::npos ? bytes : bytes.substr(0, end + 1);
+}
+
+}  // namespace
 
 struct LineWriter::Piece {
   std::string bytes;
@@ -33,6 +47,7 @@ struct LineWriter::Queue {
   int WriteWhole(absl::string_view bytes);
 
   int descriptor = -1;
+  bool is_pipe = false;
   // The writer thread's: a failed write has left a part of a line.
   bool is_torn = false;
 
@@ -64,7 +79,8 @@ std::shared_ptr<LineWriter::Piece> LineWriter::Queue::Next() {
 
 int LineWriter::Queue::WriteWhole(absl::string_view bytes) {
   while (!bytes.empty()) {
-    const ssize_t written = write(descriptor, bytes.data(), bytes.size());
+    const absl::string_view part = is_pipe ? LinesForPipe(bytes) : bytes;
+    const ssize_t written = write(descriptor, part.data(), part.size());
     if (written > 0) {
       is_torn = bytes[static_cast<size_t>(written) - 1] != '\n';
       bytes.remove_prefix(static_cast<size_t>(written));
@@ -81,6 +97,8 @@ int LineWriter::Queue::WriteWhole(absl::string_view bytes) {
 
 LineWriter::LineWriter(int descriptor) : queue_(std::make_shared<Queue>()) {
   queue_->descriptor = descriptor;
+  struct stat file = {};
+  queue_->is_pipe = fstat(descriptor, &file) == 0 && S_ISFIFO(file.st_mode);
   const auto run = [](void* argument) -> void* {
     const std::unique_ptr<std::shared_ptr<Queue>> own(
         static_cast<std::shared_ptr<Queue>*>(argument));

@@ -45,6 +45,19 @@ class OutputTest(ConsumeCase):
             self.append([line] * 3, index)
         self.assertCountEqual(self.output("", "cat").decode().split(), lines * 3)
 
+    def test_every_write_to_a_pipe_is_atomic_and_ends_a_line(self):
+        self.create()
+        self.append(["1"])
+        # In packet mode, a read returns what the kernel has kept apart from other writers.
+        reading, writing = os.pipe2(os.O_DIRECT)
+        self.addCleanup(os.close, reading)
+        with open(writing, "w") as pipe:
+            process = self.start("--until-end", "seq 100000", pipe)
+        packets = list(iter(lambda: os.read(reading, 1 << 20), b""))
+        self.ends(process, 0)
+        self.assertEqual(b"".join(packets).decode().split(), numbers(1, 100_000))
+        self.assertEqual({packet[-1:] for packet in packets}, {b"\n"})
+
     def test_only_a_failed_command_loses_its_unfinished_line(self):
         self.create()
         self.append(["1"])
