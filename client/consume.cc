@@ -60,6 +60,7 @@ class ConsumeRun {
   // With `until_end`: whether the member has nothing left to do.
   bool IsFinished(const Member& member);
   bool ExpectsMore(const v1::Owners& owners, const std::string& id);
+  bool GivesUpOnUnknownEnd();
 
   // These run on the threads of the shards.
   void Own(OwnedShard& shard);
@@ -173,7 +174,8 @@ bool ConsumeRun::IsFinished(const Member& member) {
   owners_look_at_ = Now() + owners_pause_;
   owners_pause_ = std::min(2 * owners_pause_, kOwnersLookPauseMax);
   if (!owners.ok() && IsDenial(owners.error())) End(owners.error());
-  return owners.ok() && !ExpectsMore(owners.value(), member.id());
+  if (!owners.ok() || ExpectsMore(owners.value(), member.id())) return false;
+  return owners.value().unowned().empty() || GivesUpOnUnknownEnd();
 }
 
 // Grants come in several messages, and partitions may be on their way from another member, such as
@@ -192,7 +194,25 @@ bool ConsumeRun::ExpectsMore(const v1::Owners& owners, const std::string& id) {
       if (finished_.count(holding.partition()) == 0) return true;
     }
   }
-  return !is_listed || !owners.unowned().empty();
+  return !is_listed;
+}
+
+// The outage that hides the end of a partition may also leave it unowned, so that no thread of a
+// shard ever reports it.
+bool ConsumeRun::GivesUpOnUnknownEnd() {
+  const auto failed = [](const PartitionOffsets& entry) { return entry.has_error(); };
+  if (Now() < ends_deadline_ ||
+      std::none_of(ends_.partitions().begin(), ends_.partitions().end(), failed)) {
+    return false;
+  }
+  const Result<TopicOffsets> listed =
+      admin_.ListOffsets(call_.topic, {}, CallOf(kConsumeLookupTime));
+  if (!listed.ok()) return false;
+  const auto& entries = listed.value().partitions();
+  const auto entry = std::find_if(entries.begin(), entries.end(), failed);
+  if (entry == entries.end()) return false;
+  GiveUp(entry->partition(), ErrorFromStatus(entry->error()));
+  return true;
 }
 
 void ConsumeRun::Own(OwnedShard& shard) {
