@@ -142,6 +142,7 @@ void Router::Close(HostedReplica& hosted) {
 void Router::Refill(HostedReplica& old) {
   const PartitionId id = old.id;
   const CleanupPolicy policy = old.policy;
+  const bool knows_policy = old.knows_policy;
   const Offset fold_below = old.fold_below;
   std::optional<raft::VoterPlan> plan = std::move(old.plan);
   std::vector<ReplicaKey> found_peers = std::move(old.found_peers);
@@ -152,6 +153,7 @@ void Router::Refill(HostedReplica& old) {
   Close(old);
   HostedReplica& hosted = Open(id, std::move(state), DerivedState(context_.config.producers));
   hosted.policy = policy;
+  hosted.knows_policy = knows_policy;
   hosted.fold_below = fold_below;
   hosted.plan = std::move(plan);
   hosted.found_peers = std::move(found_peers);

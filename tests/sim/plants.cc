@@ -160,6 +160,8 @@ constexpr KnownPlant kKnownPlants[] = {
     {"SearchNeedsOlderBatch", kFirstKeySeed + 61},
     {"FoldIsOfferedAtImageEnd", kFirstKeySeed + 137},
     {"HistoryPassesReset", kFirstKeySeed + 17},
+    {"CompactedTopicIsCompressed", kFirstKeySeed + 1001},
+    {"LeaderCompressesBelowLevel", kFirstKeySeed + 1011},
     {"TurnWakeUpLost", kFirstLockSeed + 3},
     {"TurnNeverEnds", kFirstLockSeed + 3},
 };

@@ -298,7 +298,8 @@ TailRecords TailPlan::Take(const shard::ReadResult& read) {
     taken.count += last - first;
     TailBatch& added = taken.batches.emplace_back();
     if (first == batch.base_offset() && last == batch.next_offset()) {
-      added.whole = batch;
+      // A message may wait for long, and the budget counts only its plain bytes.
+      added.whole = batch.Plain();
     } else {
       added.cut = CutBatch(batch.bytes(), first - batch.base_offset(), last - first);
     }

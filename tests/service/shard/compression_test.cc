@@ -100,6 +100,12 @@ TEST(CompressionTest, AFetchGetsTheCompressedFormOnlyIfItAsks) {
   }
 }
 
+TEST(CompressionTest, ThePlantGivesTheCompressedFormUnasked) {
+  plants::SetPlant(Plant::kReaderGetsCompressedForm);
+  EXPECT_TRUE(CompressingLeader().AppendAndFetch(Zeros(5'000), {}).is_compressed());
+  plants::SetPlant(Plant::kNone);
+}
+
 TEST(CompressionTest, TheCacheCountsBothForms) {
   ShardConfig off = ShardHarness::OneLane();
   off.compresses_batches = false;
@@ -140,13 +146,13 @@ class CompressedLine {
     cluster.Advance(Ms(3'000));
   }
 
-  void Append(BatchDraft draft) {
+  void Append(BatchDraft draft, int32_t leader = 1) {
     std::optional<AppendResult::Outcome> outcome;
     AppendCall call;
     call.partition = kId;
     call.draft = std::move(draft);
     call.done = [&outcome](const AppendResult& result) { outcome = result.outcome; };
-    CHECK(cluster.shard(1).Post(std::move(call)));
+    CHECK(cluster.shard(leader).Post(std::move(call)));
     while (!outcome.has_value()) cluster.Advance(Ms(5));
     CHECK(outcome == AppendResult::Outcome::kCommitted);
   }
@@ -173,6 +179,29 @@ TEST(CompressionTest, AFollowerRaisesItsLevelWithItsFirstCompressedBatch) {
     EXPECT_EQ(line.cluster.recovered(3).format_level == kLevelOfCompressedBatches, !planted);
   }
   plants::SetPlant(Plant::kNone);
+}
+
+TEST(CompressionTest, ARebuiltReplicaCompressesWhenItLeads) {
+  CompressedLine line;
+  ShardCluster& cluster = line.cluster;
+  line.Append(Zeros(5'000));
+  cluster.Advance(Ms(3'000));
+  cluster.Kill(3);
+  Prng prng(1);
+  ASSERT_TRUE(cluster.disk(3).FlipBitOfLog(line.kId, &prng));
+  cluster.Restart(3);
+  ASSERT_TRUE(cluster.shard(3).Post(PolicyCall{line.kId, {}}));
+  ASSERT_TRUE(cluster.shard(3).Post(RefillCall{line.kId, [](RefillVerdict) {}}));
+  cluster.Advance(Ms(20'000));
+  ASSERT_EQ(cluster.seen(3).refills, 1);
+  ASSERT_TRUE(
+      cluster.shard(1).Post(ResignCall{line.kId, Key(3), [](raft::RaftError, LeaderHint) {}}));
+  cluster.Advance(Ms(3'000));
+  ASSERT_EQ(cluster.LeaderOf(line.kId), 3);
+  cluster.LimitLine(1, 125'000'000);
+  line.Append(Zeros(500'000), /*leader=*/3);
+  cluster.Advance(Ms(100));
+  EXPECT_LT(cluster.Carried(1), 50'000u);
 }
 
 TEST(CompressionTest, TheCompressedFormIsCutIntoPiecesAndADamagedOneIsLoadedAgain) {
