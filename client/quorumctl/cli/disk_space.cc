@@ -14,6 +14,7 @@ namespace {
 // The check must not delay a command during an outage.
 constexpr Duration kSizesTimeMax = std::chrono::seconds(2);
 constexpr double kMebibyte = 1 << 20;
+constexpr double kUnflushedBytesMax = 64 * kMebibyte;
 
 CallOptions BriefCall(const Session& session) {
   return CallOptions{std::min(kSizesTimeMax, session.timeout), nullptr};
@@ -57,8 +58,9 @@ Space SpaceOf(const v1::DescribeNodeResponse::Disk& disk) {
 }
 
 double StoredShareOf(const v1::DescribeNodeResponse::Disk& disk) {
-  if (disk.live_bytes() >= disk.plain_bytes()) return 1;
-  return static_cast<double>(disk.live_bytes()) / static_cast<double>(disk.plain_bytes());
+  // The newest records are only in the WAL, so `live_bytes` lacks them.
+  const double stored = static_cast<double>(disk.live_bytes()) + kUnflushedBytesMax;
+  return stored / std::max(stored, static_cast<double>(disk.plain_bytes()));
 }
 
 double ReplicaBytes(const PartitionQuorum& quorum) {
@@ -178,9 +180,16 @@ std::optional<ExitCode> RefuseLackOfSpace(const std::string& what,
   }
   const std::string why = FindLackOfSpace(space, stored);
   if (why.empty()) return std::nullopt;
-  return session.Abort(ExitCode::kRefused, what, why,
-                       "nothing was changed; enlarge the disks or delete topics, or skip the check "
-                       "with --force, because copies of compressed logs may need less");
+  // A restore has no node to copy from, and needs the plain size.
+  const auto copies_log = [](const NewReplicas& one) {
+    return !one.compacted && (!one.on.empty() || !one.not_on.empty());
+  };
+  const bool may_be_compressed = std::any_of(replicas.begin(), replicas.end(), copies_log);
+  return session.Abort(
+      ExitCode::kRefused, what,
+      absl::StrCat(why, may_be_compressed ? "; a compressed log may need less" : ""),
+      "nothing was changed; enlarge the disks or delete topics, or skip the check "
+      "with --force");
 }
 
 }  // namespace quorum::client::quorumctl
