@@ -22,7 +22,7 @@ final class BacklogLoad {
     var input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.US_ASCII));
     try (var client = QuorumClient.builder(arguments[0]).connect()) {
       for (String line; (line = input.readLine()) != null; ) {
-        String[] words = line.split(" ");
+        String[] words = line.split(" ", -1);
         var options = ConsumeOptions.builder().untilEnd(true);
         var interval = Duration.ofMillis(Long.parseLong(words[2]));
         if (!interval.isZero()) {

@@ -420,7 +420,7 @@ std::vector<std::string> DeliveredFor(const std::vector<v1::TailResponse>& messa
     shown.push_back(absl::StrCat(kind, " ", offset.value_or(Offset(-1)).value()));
   };
   TailDelivery tail(SpecFrom(TailFromEarliest{}),
-                    [&show](TailEvent event, size_t, const std::function<void()>&) {
+                    [&](TailEvent event, size_t, const std::function<void()>&) {
                       if (const auto* reset = std::get_if<TailReset>(&event))
                         show("reset", reset->offset);
                       if (const auto* end = std::get_if<TailSnapshotEnd>(&event))

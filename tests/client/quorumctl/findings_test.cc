@@ -16,6 +16,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "client/quorumctl/cli/disk_space.h"
 #include "client/quorumctl/diagnosis/doctor_report.h"
 #include "client/quorumctl/diagnosis/latencies.h"
 #include "tests/main/goldens.h"
@@ -245,6 +246,26 @@ TEST_F(FindingsTest, RoomGetsWorseInSteps) {
     Node(3).report->add_not_ready_reasons("an effect of the full disk");
     EXPECT_EQ(Found(), Lines{"critical room 3"});
   }
+}
+
+TEST_F(FindingsTest, ARestoreThatWouldNotFitIsANote) {
+  Disk(3).set_live_bytes(20 * kGiB);
+  Disk(3).set_plain_bytes(98 * kGiB);
+  EXPECT_EQ(Found(), Lines{});
+  Disk(3).set_plain_bytes(100 * kGiB);
+  EXPECT_EQ(Found(), Lines{"note room 3"});
+  EXPECT_TRUE(absl::StrContains(First().summary, "restore")) << First().summary;
+  EXPECT_EQ(Code(), ExitCode::kDone);
+}
+
+TEST_F(FindingsTest, OnlyCompressionLowersTheStoredShareOfADisk) {
+  Disk(3).set_live_bytes(20 * kGiB);
+  EXPECT_EQ(StoredShareOf(Disk(3)), 1) << "an older node";
+  Disk(3).set_plain_bytes(100 * kGiB);
+  EXPECT_NEAR(StoredShareOf(Disk(3)), 0.2, 0.01);
+  Disk(3).set_live_bytes(0);
+  Disk(3).set_plain_bytes(kGiB / 64);
+  EXPECT_EQ(StoredShareOf(Disk(3)), 1) << "records that are not flushed yet";
 }
 
 TEST_F(FindingsTest, CompactionIsNotAdvisedForAnEmptyDiskThatIsTooSmall) {

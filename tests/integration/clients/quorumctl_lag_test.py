@@ -135,5 +135,18 @@ class LeaderlessTest(ConsumeCase):
                          [index in lost for index in range(3)])
 
 
+class UnownedTest(ConsumeCase):
+    node_count = 3
+
+    def test_a_run_fails_if_one_outage_hides_an_end_and_leaves_a_partition_unowned(self):
+        self.cluster.create_topic(self.topic, 3, replicas=1)
+        self.ctl(f"topic create {self.group} --partitions=3 --replicas=1 {GROUP}")
+        self.drain()
+        # The coordinator and the bootstrap node stay.
+        first = self.json(f"topic describe {self.group}")["partitions"][0]["replicas"][0]["nodeId"]
+        self.cluster.kill(max({2, 3} - {first}))
+        self.drain("--timeout=10s", code=4)
+
+
 if __name__ == "__main__":
     case_report.main()

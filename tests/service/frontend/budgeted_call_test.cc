@@ -116,6 +116,7 @@ TEST_F(BudgetedCallTest, WithoutMemoryAnAppendIsRefusedAndNeverReachesAShard) {
 
 TEST_F(BudgetedCallTest, ALongQuestionIsServedWhileAppendsHoldTheirMemory) {
   const MemoryBudget::Charge appends = node_.parts.memory.Hold(MemoryUse::kRequests, 4 << 20);
+  node_.shards.confirms_catalog = true;
   v1::ListOffsetsRequest request;
   v1::ListOffsetsRequest::Topic* topic = request.add_topics();
   topic->set_topic("absent");

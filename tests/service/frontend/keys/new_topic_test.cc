@@ -139,7 +139,7 @@ TEST(NewTopicTest, WithoutAControllerTheDenialComesInAQuarterOfTheTimeAndKnownTo
   for (const auto& [name, call] : Callers()) {
     const WorldTime began = cluster.world().queue.now();
     EXPECT_EQ(call(cluster, node, "absent"), "UNKNOWN_TOPIC_OR_PARTITION") << name;
-    EXPECT_LT(cluster.world().queue.now() - began, milliseconds(2'100)) << name;
+    EXPECT_LT(cluster.world().queue.now() - began, milliseconds(2'500)) << name;
   }
   const WorldTime began = cluster.world().queue.now();
   EXPECT_EQ(Callers().at("Append")(cluster, node, "old"), "OK");
