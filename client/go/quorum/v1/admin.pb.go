@@ -7093,8 +7093,11 @@ type DescribeNodeResponse_Disk struct {
 	// The part of `low_water_bytes` that is kept for a compaction: the size of the node's largest
 	// compacted partition. Absent from nodes older than 0.5.0.
 	CompactionReserveBytes *uint64 `protobuf:"varint,11,opt,name=compaction_reserve_bytes,json=compactionReserveBytes,proto3,oneof" json:"compaction_reserve_bytes,omitempty"`
-	unknownFields          protoimpl.UnknownFields
-	sizeCache              protoimpl.SizeCache
+	// What `live_bytes` would be without compression, and so about what a restore of the node's
+	// replicas needs. Absent from nodes older than 0.9.0.
+	PlainBytes    *uint64 `protobuf:"varint,12,opt,name=plain_bytes,json=plainBytes,proto3,oneof" json:"plain_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeNodeResponse_Disk) Reset() {
@@ -7200,6 +7203,13 @@ func (x *DescribeNodeResponse_Disk) GetUncompactedBytes() uint64 {
 func (x *DescribeNodeResponse_Disk) GetCompactionReserveBytes() uint64 {
 	if x != nil && x.CompactionReserveBytes != nil {
 		return *x.CompactionReserveBytes
+	}
+	return 0
+}
+
+func (x *DescribeNodeResponse_Disk) GetPlainBytes() uint64 {
+	if x != nil && x.PlainBytes != nil {
+		return *x.PlainBytes
 	}
 	return 0
 }
@@ -8063,7 +8073,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\rbound_seconds\x18\x01 \x03(\x01R\fboundSeconds\x12\x16\n" +
 	"\x06counts\x18\x02 \x03(\x04R\x06counts\x12\x1f\n" +
 	"\vsum_seconds\x18\x03 \x01(\x01R\n" +
-	"sumSeconds\"\xe5\x1b\n" +
+	"sumSeconds\"\x9b\x1c\n" +
 	"\x14DescribeNodeResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -8112,7 +8122,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\vlimit_bytes\x18\x02 \x01(\x04R\n" +
 	"limitBytes\x12&\n" +
 	"\x0ftoo_large_count\x18\x03 \x01(\rR\rtooLargeCount\x120\n" +
-	"\x06topics\x18\x04 \x03(\v2\x18.quorum.v1.TopicKeyUsageR\x06topics\x1a\xc7\x05\n" +
+	"\x06topics\x18\x04 \x03(\v2\x18.quorum.v1.TopicKeyUsageR\x06topics\x1a\xfd\x05\n" +
 	"\x04Disk\x12\"\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x04H\x00R\tsizeBytes\x88\x01\x01\x12\"\n" +
@@ -8129,14 +8139,17 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\rgarbage_bytes\x18\t \x01(\x04H\x04R\fgarbageBytes\x88\x01\x01\x120\n" +
 	"\x11uncompacted_bytes\x18\n" +
 	" \x01(\x04H\x05R\x10uncompactedBytes\x88\x01\x01\x12=\n" +
-	"\x18compaction_reserve_bytes\x18\v \x01(\x04H\x06R\x16compactionReserveBytes\x88\x01\x01B\r\n" +
+	"\x18compaction_reserve_bytes\x18\v \x01(\x04H\x06R\x16compactionReserveBytes\x88\x01\x01\x12$\n" +
+	"\vplain_bytes\x18\f \x01(\x04H\aR\n" +
+	"plainBytes\x88\x01\x01B\r\n" +
 	"\v_size_bytesB\r\n" +
 	"\v_free_bytesB\x12\n" +
 	"\x10_low_water_bytesB\r\n" +
 	"\v_live_bytesB\x10\n" +
 	"\x0e_garbage_bytesB\x14\n" +
 	"\x12_uncompacted_bytesB\x1b\n" +
-	"\x19_compaction_reserve_bytes\x1a\xf3\x01\n" +
+	"\x19_compaction_reserve_bytesB\x0e\n" +
+	"\f_plain_bytes\x1a\xf3\x01\n" +
 	"\x04Peer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12\x1d\n" +
 	"\areached\x18\x02 \x01(\bH\x00R\areached\x88\x01\x01\x12.\n" +

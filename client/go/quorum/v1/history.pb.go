@@ -52,7 +52,7 @@ type HistoryRequest struct {
 	// its state just before `until`. Absent: up to the end of the log.
 	Until *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=until,proto3" json:"until,omitempty"`
 	// Read only this partition. Required for a prefix if the topic has more than 256, and for a key if
-	// it has several and no `key.partitioner`.
+	// it has several and no `key.partitioner`. A prefix may name its partition, as in ListRequest.
 	Partition *uint32 `protobuf:"varint,10,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
 	// The id that the topic must have, from an earlier response. With another id the result is
 	// TOPIC_REPLACED. Absent: not checked.

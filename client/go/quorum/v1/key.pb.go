@@ -1414,7 +1414,9 @@ type ListRequest struct {
 	// With `partition`: a replica answers only when it has all records below this offset, as in
 	// TailRequest.
 	MinOffset *int64 `protobuf:"varint,8,opt,name=min_offset,json=minOffset,proto3,oneof" json:"min_offset,omitempty"`
-	// List only this partition. Required if the topic has more than 256.
+	// List only this partition. Required if the topic has more than 256. With
+	// `key.partitioner=prefix`, a prefix that includes the `/` after its first component names its
+	// partition by itself.
 	Partition *uint32 `protobuf:"varint,10,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
 	// The id that the topic must have, from an earlier response. With another id the result is
 	// TOPIC_REPLACED. Absent: not checked.
@@ -1710,7 +1712,7 @@ type WatchRequest struct {
 	// How often to send a message while there is no change. Absent: 5 s. At least 100 ms.
 	ProgressInterval *durationpb.Duration `protobuf:"bytes,7,opt,name=progress_interval,json=progressInterval,proto3" json:"progress_interval,omitempty"`
 	// Watch only this partition. Required for a prefix if the topic has more than 256, and for a key
-	// if it has several and no `key.partitioner`.
+	// if it has several and no `key.partitioner`. A prefix may name its partition, as in ListRequest.
 	Partition *uint32 `protobuf:"varint,10,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
 	// The id that the topic must have, from an earlier response. With another id the result is
 	// TOPIC_REPLACED. Absent: not checked.

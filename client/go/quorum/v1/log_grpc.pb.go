@@ -152,8 +152,8 @@ type LogServiceClient interface {
 	// next call must go on, so a call with a header and no data asks for that position. The same
 	// upload may be repeated after any error.
 	//
-	// A partition takes one upload at a time. While it makes progress and its producer is not fenced,
-	// uploads of other producers get SNAPSHOT_SUPERSEDED.
+	// A partition takes one upload at a time. Uploads of other producers get SNAPSHOT_SUPERSEDED,
+	// until it has made no progress for 10 s, or its producer is fenced.
 	//
 	// Errors: INVALID_REQUEST (also for a wrong size or digest, and an offset inside a batch),
 	// INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED, INTERNAL_TOPIC,
@@ -407,8 +407,8 @@ type LogServiceServer interface {
 	// next call must go on, so a call with a header and no data asks for that position. The same
 	// upload may be repeated after any error.
 	//
-	// A partition takes one upload at a time. While it makes progress and its producer is not fenced,
-	// uploads of other producers get SNAPSHOT_SUPERSEDED.
+	// A partition takes one upload at a time. Uploads of other producers get SNAPSHOT_SUPERSEDED,
+	// until it has made no progress for 10 s, or its producer is fenced.
 	//
 	// Errors: INVALID_REQUEST (also for a wrong size or digest, and an offset inside a batch),
 	// INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED, INTERNAL_TOPIC,

@@ -224,9 +224,12 @@ type FetchRequest struct {
 	Topics []*FetchRequest_Topic `protobuf:"bytes,5,rep,name=topics,proto3" json:"topics,omitempty"`
 	// A node that reads for its controller, instead of `envelope.from`. It acknowledges nothing, like
 	// an anonymous reader, but does not share the limits of clients. Needs `envelope.cluster_id`.
-	ReadingNode   *ReplicaKey `protobuf:"bytes,6,opt,name=reading_node,json=readingNode,proto3" json:"reading_node,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ReadingNode *ReplicaKey `protobuf:"bytes,6,opt,name=reading_node,json=readingNode,proto3" json:"reading_node,omitempty"`
+	// The sender can read `RecordBatch.zstd`, so it gets each batch in the form that the leader has
+	// stored. `max_bytes` still counts plain bytes. The first request of a session decides for all.
+	AcceptsCompressed bool `protobuf:"varint,7,opt,name=accepts_compressed,json=acceptsCompressed,proto3" json:"accepts_compressed,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *FetchRequest) Reset() {
@@ -299,6 +302,13 @@ func (x *FetchRequest) GetReadingNode() *ReplicaKey {
 		return x.ReadingNode
 	}
 	return nil
+}
+
+func (x *FetchRequest) GetAcceptsCompressed() bool {
+	if x != nil {
+		return x.AcceptsCompressed
+	}
+	return false
 }
 
 // The answer to a FetchRequest.
@@ -3207,14 +3217,15 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\x18quorum/v1/observer.proto\x12\tquorum.v1\x1a\x16quorum/v1/common.proto\x1a\x15quorum/v1/error.proto\x1a\x16quorum/v1/record.proto\"=\n" +
 	"\vPointDigest\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\x9d\x0e\n" +
+	"\x06digest\x18\x02 \x01(\x06R\x06digest\"\xcc\x0e\n" +
 	"\fFetchRequest\x12/\n" +
 	"\benvelope\x18\x01 \x01(\v2\x13.quorum.v1.EnvelopeR\benvelope\x12\x1e\n" +
 	"\vmax_wait_ms\x18\x02 \x01(\x05R\tmaxWaitMs\x12\x1b\n" +
 	"\tmax_bytes\x18\x03 \x01(\x05R\bmaxBytes\x129\n" +
 	"\asession\x18\x04 \x01(\v2\x1f.quorum.v1.FetchRequest.SessionR\asession\x125\n" +
 	"\x06topics\x18\x05 \x03(\v2\x1d.quorum.v1.FetchRequest.TopicR\x06topics\x128\n" +
-	"\freading_node\x18\x06 \x01(\v2\x15.quorum.v1.ReplicaKeyR\vreadingNode\x1a\x80\x04\n" +
+	"\freading_node\x18\x06 \x01(\v2\x15.quorum.v1.ReplicaKeyR\vreadingNode\x12-\n" +
+	"\x12accepts_compressed\x18\a \x01(\bR\x11acceptsCompressed\x1a\x80\x04\n" +
 	"\aSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12%\n" +

@@ -131,8 +131,12 @@ type RecordBatch struct {
 	// The control records, at `base_offset`, `base_offset + 1` and so on. Empty except in a control
 	// batch.
 	ControlRecords []*ControlRecord `protobuf:"bytes,12,rep,name=control_records,json=controlRecords,proto3" json:"control_records,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The compressed form: one zstd frame of a whole serialised batch, which declares a size of at
+	// most 32 MiB. The message then has no other field. Only a Fetch with `accepts_compressed` gets
+	// this form. Needs format level 7.
+	Zstd          []byte `protobuf:"bytes,13,opt,name=zstd,proto3" json:"zstd,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RecordBatch) Reset() {
@@ -245,6 +249,13 @@ func (x *RecordBatch) GetRecords() []*Record {
 func (x *RecordBatch) GetControlRecords() []*ControlRecord {
 	if x != nil {
 		return x.ControlRecords
+	}
+	return nil
+}
+
+func (x *RecordBatch) GetZstd() []byte {
+	if x != nil {
+		return x.Zstd
 	}
 	return nil
 }
@@ -1192,7 +1203,7 @@ var File_quorum_v1_record_proto protoreflect.FileDescriptor
 
 const file_quorum_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"\x16quorum/v1/record.proto\x12\tquorum.v1\x1a\x16quorum/v1/common.proto\"\xcf\x04\n" +
+	"\x16quorum/v1/record.proto\x12\tquorum.v1\x1a\x16quorum/v1/common.proto\"\xe3\x04\n" +
 	"\vRecordBatch\x12\x15\n" +
 	"\x03crc\x18\x01 \x01(\aH\x00R\x03crc\x88\x01\x01\x12$\n" +
 	"\vbase_offset\x18\x02 \x01(\x10H\x01R\n" +
@@ -1208,7 +1219,8 @@ const file_quorum_v1_record_proto_rawDesc = "" +
 	"\acontrol\x18\n" +
 	" \x01(\bR\acontrol\x12+\n" +
 	"\arecords\x18\v \x03(\v2\x11.quorum.v1.RecordR\arecords\x12A\n" +
-	"\x0fcontrol_records\x18\f \x03(\v2\x18.quorum.v1.ControlRecordR\x0econtrolRecordsB\x06\n" +
+	"\x0fcontrol_records\x18\f \x03(\v2\x18.quorum.v1.ControlRecordR\x0econtrolRecords\x12\x12\n" +
+	"\x04zstd\x18\r \x01(\fR\x04zstdB\x06\n" +
 	"\x04_crcB\x0e\n" +
 	"\f_base_offsetB\x0f\n" +
 	"\r_leader_epochB\x0e\n" +

@@ -1110,7 +1110,7 @@ class DescribeNodeResponse(_message.Message):
         topics: _containers.RepeatedCompositeFieldContainer[TopicKeyUsage]
         def __init__(self, size_bytes: _Optional[int] = ..., limit_bytes: _Optional[int] = ..., too_large_count: _Optional[int] = ..., topics: _Optional[_Iterable[_Union[TopicKeyUsage, _Mapping]]] = ...) -> None: ...
     class Disk(_message.Message):
-        __slots__ = ("size_bytes", "free_bytes", "low_water_bytes", "room", "sync_times", "recent_sync_times", "sync_outstanding", "live_bytes", "garbage_bytes", "uncompacted_bytes", "compaction_reserve_bytes")
+        __slots__ = ("size_bytes", "free_bytes", "low_water_bytes", "room", "sync_times", "recent_sync_times", "sync_outstanding", "live_bytes", "garbage_bytes", "uncompacted_bytes", "compaction_reserve_bytes", "plain_bytes")
         SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
         FREE_BYTES_FIELD_NUMBER: _ClassVar[int]
         LOW_WATER_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -1122,6 +1122,7 @@ class DescribeNodeResponse(_message.Message):
         GARBAGE_BYTES_FIELD_NUMBER: _ClassVar[int]
         UNCOMPACTED_BYTES_FIELD_NUMBER: _ClassVar[int]
         COMPACTION_RESERVE_BYTES_FIELD_NUMBER: _ClassVar[int]
+        PLAIN_BYTES_FIELD_NUMBER: _ClassVar[int]
         size_bytes: int
         free_bytes: int
         low_water_bytes: int
@@ -1133,7 +1134,8 @@ class DescribeNodeResponse(_message.Message):
         garbage_bytes: int
         uncompacted_bytes: int
         compaction_reserve_bytes: int
-        def __init__(self, size_bytes: _Optional[int] = ..., free_bytes: _Optional[int] = ..., low_water_bytes: _Optional[int] = ..., room: _Optional[_Union[DescribeNodeResponse.Room, str]] = ..., sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., recent_sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., sync_outstanding: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., live_bytes: _Optional[int] = ..., garbage_bytes: _Optional[int] = ..., uncompacted_bytes: _Optional[int] = ..., compaction_reserve_bytes: _Optional[int] = ...) -> None: ...
+        plain_bytes: int
+        def __init__(self, size_bytes: _Optional[int] = ..., free_bytes: _Optional[int] = ..., low_water_bytes: _Optional[int] = ..., room: _Optional[_Union[DescribeNodeResponse.Room, str]] = ..., sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., recent_sync_times: _Optional[_Union[DurationHistogram, _Mapping]] = ..., sync_outstanding: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., live_bytes: _Optional[int] = ..., garbage_bytes: _Optional[int] = ..., uncompacted_bytes: _Optional[int] = ..., compaction_reserve_bytes: _Optional[int] = ..., plain_bytes: _Optional[int] = ...) -> None: ...
     class Peer(_message.Message):
         __slots__ = ("node_id", "reached", "recent_answer_count", "late_answer_count", "large_probe")
         NODE_ID_FIELD_NUMBER: _ClassVar[int]

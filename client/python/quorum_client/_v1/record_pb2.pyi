@@ -24,7 +24,7 @@ IMAGE_KIND_UPLOAD: ImageKind
 IMAGE_KIND_RESTORED: ImageKind
 
 class RecordBatch(_message.Message):
-    __slots__ = ("crc", "base_offset", "leader_epoch", "record_count", "base_timestamp_ms", "max_timestamp_ms", "producer_id", "producer_epoch", "base_sequence", "control", "records", "control_records")
+    __slots__ = ("crc", "base_offset", "leader_epoch", "record_count", "base_timestamp_ms", "max_timestamp_ms", "producer_id", "producer_epoch", "base_sequence", "control", "records", "control_records", "zstd")
     CRC_FIELD_NUMBER: _ClassVar[int]
     BASE_OFFSET_FIELD_NUMBER: _ClassVar[int]
     LEADER_EPOCH_FIELD_NUMBER: _ClassVar[int]
@@ -37,6 +37,7 @@ class RecordBatch(_message.Message):
     CONTROL_FIELD_NUMBER: _ClassVar[int]
     RECORDS_FIELD_NUMBER: _ClassVar[int]
     CONTROL_RECORDS_FIELD_NUMBER: _ClassVar[int]
+    ZSTD_FIELD_NUMBER: _ClassVar[int]
     crc: int
     base_offset: int
     leader_epoch: int
@@ -49,7 +50,8 @@ class RecordBatch(_message.Message):
     control: bool
     records: _containers.RepeatedCompositeFieldContainer[Record]
     control_records: _containers.RepeatedCompositeFieldContainer[ControlRecord]
-    def __init__(self, crc: _Optional[int] = ..., base_offset: _Optional[int] = ..., leader_epoch: _Optional[int] = ..., record_count: _Optional[int] = ..., base_timestamp_ms: _Optional[int] = ..., max_timestamp_ms: _Optional[int] = ..., producer_id: _Optional[int] = ..., producer_epoch: _Optional[int] = ..., base_sequence: _Optional[int] = ..., control: _Optional[bool] = ..., records: _Optional[_Iterable[_Union[Record, _Mapping]]] = ..., control_records: _Optional[_Iterable[_Union[ControlRecord, _Mapping]]] = ...) -> None: ...
+    zstd: bytes
+    def __init__(self, crc: _Optional[int] = ..., base_offset: _Optional[int] = ..., leader_epoch: _Optional[int] = ..., record_count: _Optional[int] = ..., base_timestamp_ms: _Optional[int] = ..., max_timestamp_ms: _Optional[int] = ..., producer_id: _Optional[int] = ..., producer_epoch: _Optional[int] = ..., base_sequence: _Optional[int] = ..., control: _Optional[bool] = ..., records: _Optional[_Iterable[_Union[Record, _Mapping]]] = ..., control_records: _Optional[_Iterable[_Union[ControlRecord, _Mapping]]] = ..., zstd: _Optional[bytes] = ...) -> None: ...
 
 class Record(_message.Message):
     __slots__ = ("key", "value", "headers", "timestamp_ms", "offset_delta")
