@@ -326,7 +326,9 @@ def consume_wide_backlog(scene: Scene) -> None:
         time.sleep(5)
         member.tell("return")
         for partition, log in enumerate(logs):
-            group.wait("the backlog is handled", lambda: group.handled(partition) == turn * log)
+            # A repeated append adds records that `log` lacks.
+            group.wait("the backlog is handled", lambda: turn * log == [
+                offset for offset in group.handled(partition) if offset in log])
         member.leave()
         scene.assertEqual(member.logged("OutOfMemoryError") + member.said("failed"), [])
         for partition in range(len(logs)):
