@@ -137,8 +137,12 @@ def advice_on_compacted_input(scene: Scene) -> None:
     for node in keys.cluster.addresses:
         group.wait("the node has the setting", lambda: "history.ms" in keys.ask(
             "Admin", "DescribeTopic", node, name=keys.topic).topic.config)
-    changes = {partition: [keys.put(partition, {b"a": value}) for value in (b"2", None, b"3")]
-               for partition in range(3)}
+    changes = {}
+    for partition in range(3):
+        for value in b"2", None, b"3":
+            keys.put(partition, {b"a": value})
+        changes[partition] = [
+            one.offset for one in keys.log(partition) if one.offset > first[partition] + 1]
     group.store(0, {"topicId": group.topic_id(), "offset": str(first[0])})
     group.store(1, b"?")
     member = group.join("a")
