@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -172,8 +173,11 @@ func (k *consumer) fail(failure *Error) {
 }
 
 // logFailure makes the text the message, because the default logger would escape its command in an
-// attribute.
+// attribute. A command also ends its line, so that it can be pasted.
 func (k *consumer) logFailure(failure *Error, attributes ...any) {
+	if strings.Contains(failure.Error(), "run: quorumctl ") {
+		attributes = nil
+	}
 	k.client.logger().Error(failure.Error(), attributes...)
 }
 

@@ -36,8 +36,8 @@ def follow_advice(scene: Scene, group: Consumers, partition: int, purpose: str) 
     message = group.wait(f"partition {partition} has the advice {purpose}", lambda: [
         one for one in group.failures(partition) if lead_in in one])[-1]
     command = message.split(lead_in, 1)[1]
-    group.wait("the log has the command unchanged", lambda: any(
-        one.logged(lead_in + command) for one in group.input.drivers))
+    group.wait("a line of the log ends with the command", lambda: any(
+        line.endswith(command) for one in group.input.drivers for line in one.logged(lead_in)))
     _expect(scene, group.input.cluster, command, 0)
     _expect(scene, group.input.cluster, command, CONDITION_FAILED)
     return command
