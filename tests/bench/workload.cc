@@ -1,7 +1,9 @@
 #include "tests/bench/workload.h"
 
+#include <unistd.h>
+
+#include <atomic>
 #include <cstring>
-#include <random>
 
 #include "absl/strings/str_format.h"
 #include "service/base/prng.h"
@@ -11,7 +13,8 @@ namespace quorum::bench {
 std::string KeyOf(uint64_t number) { return absl::StrFormat("k%07d", number % 10'000); }
 
 std::string RandomValue(size_t bytes) {
-  thread_local Prng prng(std::random_device{}());
+  static std::atomic<uint64_t> next_seed = static_cast<uint64_t>(getpid()) << 32;
+  thread_local Prng prng(next_seed++);
   std::string value(bytes + sizeof(uint64_t), '\0');
   for (size_t at = 0; at < bytes; at += sizeof(uint64_t)) {
     const uint64_t word = prng.Next();

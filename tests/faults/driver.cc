@@ -12,7 +12,6 @@
 #include <iostream>
 #include <map>
 #include <optional>
-#include <random>
 #include <set>
 #include <string>
 #include <thread>
@@ -36,6 +35,7 @@
 #include "client/producer.h"
 #include "client/quorum_client.h"
 #include "service/base/mutex.h"
+#include "service/base/prng.h"
 #include "service/base/system_clock.h"
 
 namespace quorum::client {
@@ -219,8 +219,8 @@ std::optional<Error> PlayMember(const Run& run) {
 std::string PaddingOf(const Run& run) {
   if (!run.Has("pad")) return "";
   std::string padding(static_cast<size_t>(run.options.at("pad")), ' ');
-  std::mt19937 random(std::random_device{}());
-  for (char& byte : padding) byte = static_cast<char>(random());
+  thread_local Prng prng(1);
+  for (char& byte : padding) byte = static_cast<char>(prng.Next());
   return " " + padding;
 }
 

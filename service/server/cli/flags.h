@@ -1,5 +1,6 @@
-// The daemon's flags. Each is one row in flags.cc, which names its field, its range, its help and
-// its verbs. The field's initial value is the default. No other folder knows a flag.
+// The daemon's flags. Each is one row in flags.cc or size_flags.cc, which names its field, its
+// range, its help and its verbs. The field's initial value is the default. No other folder knows a
+// flag.
 //
 // Thread: plain values.
 
@@ -55,6 +56,10 @@ struct Flags {
 std::vector<Flag> AllFlags(Flags* flags);
 // Those of them that need --tls-dir.
 std::vector<Flag> TlsFlags(Flags* flags);
+// The parts of AllFlags in size_flags.cc.
+std::vector<Flag> SizeFlags(Flags* flags);
+std::vector<Flag> CallSizeFlags(Flags* flags);
+std::vector<Flag> SnapshotFlags(Flags* flags);
 
 // The verbs, and each flag of `verb` with its default and its help. All flags if `verb` is none of
 // ours.

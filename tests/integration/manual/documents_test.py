@@ -266,7 +266,7 @@ class OperationsTest(unittest.TestCase):
         self.assertEqual(set(re.findall(named, "".join(map(read, manual())))), {version})
 
     def test_flags_exist(self):
-        text = read("service/server/cli/flags.cc")
+        text = read("service/server/cli/flags.cc") + read("service/server/cli/size_flags.cc")
         flags = set(re.findall(r'(?:Flag\(|return \{)\s*"(\w+)",', text))
         flags |= {"flagfile", "help"}
         flags |= {f"no{flag}" for flag in re.findall(r'BoolFlag\(\s*"(\w+)",', text)}

@@ -33,7 +33,8 @@ func change(ctx context.Context, kv *quorum.KV, version string) {
 			{Key: "acme/db1", Value: []byte("large")}, {Key: "acme/db1/status", Value: []byte("ready")}},
 	}))
 	must(0, kv.Lock(ctx, "acme/lock", nil, func(ctx context.Context, lock *quorum.Lock) error {
-		_, err := lock.Txn(ctx, quorum.Txn{Puts: []quorum.Put{{Key: "acme/db2", Value: []byte("locked")}}})
+		puts := []quorum.Put{{Key: "acme/db2", Value: []byte("locked")}}
+		_, err := lock.Txn(ctx, quorum.Txn{Puts: puts})
 		return err
 	}))
 	entry, _, err := kv.Get(ctx, "acme/db1")

@@ -7,6 +7,8 @@
 #include <sstream>
 #include <string>
 
+#include "absl/strings/numbers.h"
+
 namespace quorum {
 namespace {
 
@@ -14,7 +16,9 @@ std::string Decoded(const std::string& text) {
   std::string bytes;
   for (size_t i = 0; i < text.size(); ++i) {
     if (text[i] == '%') {
-      bytes += static_cast<char>(std::stoi(text.substr(i + 1, 2), nullptr, 16));
+      uint32_t byte = 0;
+      EXPECT_TRUE(absl::SimpleHexAtoi(text.substr(i + 1, 2), &byte)) << text;
+      bytes += static_cast<char>(byte);
       i += 2;
     } else {
       bytes += text[i];

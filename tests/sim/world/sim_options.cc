@@ -464,6 +464,15 @@ void DrawBounds(Prng& prng, SimOptions* options) {
   options->mailbox_max = prng.Chance(100'000) ? 20 : 100'000;
 }
 
+void DrawCompression(Prng prng, SimOptions* options) {
+  const uint64_t seed = options->seed;
+  // No pinned seed has these remainders, and the lowest seeds find rare planted bugs.
+  if (seed % kFirstMemberSeed > 1'000 &&
+      (seed % 10 == 1 || seed % 10 == 7 || seed % 20 == 0 || seed % 20 == 4)) {
+    options->compressed_bytes_min = prng.Chance(700'000) ? 1 : 200;
+  }
+}
+
 }  // namespace
 
 const char* Name(FaultKind kind) { return kProfiles[static_cast<size_t>(kind)].name; }
@@ -529,11 +538,7 @@ SimOptions DrawOptions(uint64_t seed) {
   } else if (seed >= kFirstMemberSeed) {
     DrawMembers(Prng(seed).Fork("members"), &options);
   }
-  // No pinned seed has these remainders, and the lowest seeds find rare planted bugs.
-  if (seed % kFirstMemberSeed > 1'000 &&
-      (seed % 10 == 1 || seed % 10 == 7 || seed % 20 == 0 || seed % 20 == 4)) {
-    options.compressed_bytes_min = Prng(seed).Fork("compression").Chance(700'000) ? 1 : 200;
-  }
+  DrawCompression(Prng(seed).Fork("compression"), &options);
   if (Prng silence = Prng(seed).Fork("silence 7700");
       seed >= kFirstSilenceSeed && silence.Chance(500'000)) {
     options.raft.silence_timeout = options.raft.fetch_timeout * silence.Between(3, 6) / 8;
