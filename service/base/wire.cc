@@ -30,14 +30,15 @@ void AppendTag(uint32_t number, Type type, std::string* out) {
 
 }  // namespace
 
-bool Reader::Next(Field* field) {
+// A tail walks each record twice, so these functions are flattened to save their calls.
+[[gnu::flatten]] bool Reader::Next(Field* field) {
   if (!ok_ || rest_.empty()) return false;
   *field = Field{};
   ok_ = ReadTag(field) && ReadValue(field);
   return ok_;
 }
 
-bool Reader::ReadTag(Field* field) {
+[[gnu::flatten]] bool Reader::ReadTag(Field* field) {
   uint64_t tag = 0;
   if (!ReadVarint(&tag)) return false;
   const uint64_t number = tag >> kTypeBits;
@@ -48,7 +49,7 @@ bool Reader::ReadTag(Field* field) {
   return true;
 }
 
-bool Reader::ReadValue(Field* field) {
+[[gnu::flatten]] bool Reader::ReadValue(Field* field) {
   switch (field->type) {
     case Type::kVarint:
       return ReadVarint(&field->value);
