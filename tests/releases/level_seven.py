@@ -45,7 +45,7 @@ class LevelSeven:
 
     def check_is_refused(self, all_new: bool) -> None:
         """A topic without its setting would be worse than none, so nothing may change."""
-        why = "(?s)FORMAT_LEVEL_TOO_LOW.*quorumctl cluster upgrade"
+        why = "(?s)(FORMAT_LEVEL_TOO_LOW|need format level 7).*quorumctl cluster upgrade"
         if not all_new:
             self._new.run("quorumctl cluster upgrade")
             # An old controller does not know the settings.
