@@ -144,7 +144,9 @@ class HistoryCommandsTest(HistoryCase):
 
     def test_a_terminal_learns_how_a_new_topic_gets_undo(self):
         advice = self.at_terminal("topic create bare --keys")
-        self.ctl(re.search(r"undo.* quorumctl (.*)", advice)[1])
+        # It suggests no value, because a late paste could shorten a longer history.
+        setting, verb = re.search(r"undo.* set (\S+) with quorumctl (topic \w+)", advice).groups()
+        self.ctl(f"{verb} bare --config={setting}=1d")
         self.assertIn("history: complete", self.ctl("topic describe bare").stdout)
         for words in ("log", "set --keys --config=history.ms=1d"):
             self.assertNotIn("undo", self.at_terminal(f"topic create {words}"))

@@ -270,9 +270,10 @@ class QualifyTest(CommitCase):
 class LanesTest(CommitCase):
     def start(self, *words):
         """Starts a run whose stages hang at HANG, until the file `go` exists."""
+        # Under nohup, the run would inherit that SIGHUP is ignored.
         run = self.enterContext(subprocess.Popen(
-            ["./dev", "qualify", *words], cwd=self.tree, start_new_session=True, text=True,
-            env=self.environment | {"HANG": "1"}, stdout=subprocess.PIPE))
+            ["env", "--default-signal", "./dev", "qualify", *words], cwd=self.tree, text=True,
+            start_new_session=True, env=self.environment | {"HANG": "1"}, stdout=subprocess.PIPE))
         self.addCleanup(run.wait)
         self.addCleanup(run.terminate)
         return run
