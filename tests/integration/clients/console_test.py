@@ -269,6 +269,8 @@ class ConsoleTest(QuorumctlCase):
         self.see("#groups", "^Consumer groups Find groups$")
         self.insist("topic create mails --partitions=2")
         self.insist("consume mails --group=mailer --create --until-end -- true")
+        for topic in ("mails", "mailer"):
+            self.addCleanup(self.insist, f"topic delete {topic}")
         self.ctl('put mailer:1 mails {"offset":"5000"}')
         member = self.spawn("consume mails --group=mailer --member=worker -- true")
         self.addCleanup(member.kill)
