@@ -214,11 +214,11 @@ absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, Cleanu
     } else if (name == kDeletionProtection) {
       status = SetSwitch(setting, &base.deletion_protection);
     } else {
-      status = absl::InvalidArgumentError(
-          absl::StrCat("a topic has no setting ", Quote(name), "; the settings are ", kPolicy, ", ",
-                       kRetentionMs, ", ", kRetentionBytes, ", ", kCompactionLagMs, ", ",
-                       kHistoryMs, ", ", kHistoryBytes, ", ", kSegmentBytes, ", ", kPartitioner,
-                       ", ", kLeases, ", ", kDeletionProtection, " and lead.*"));
+      status = absl::InvalidArgumentError(absl::StrCat(
+          "a topic has no setting ", Quote(name), "; the settings are ", kPolicy, ", ",
+          kRetentionMs, ", ", kRetentionBytes, ", ", kCompactionLagMs, ", ", kHistoryMs, ", ",
+          kHistoryBytes, ", ", kSegmentBytes, ", ", kPartitioner, ", ", kLeases, ", ",
+          kDeletionProtection, ", ", kLeadTimeoutMs, ", ", kLeadGraceMs, " and ", kLeadStandbys));
     }
     if (!status.ok()) return status;
   }

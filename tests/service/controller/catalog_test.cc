@@ -261,7 +261,7 @@ TEST(TopicConfigTest, BadSetting_IsNamed) {
   for (const auto& setting : settings) {
     const auto parsed = topics::ParseTopicConfig({setting}, {CleanupPolicy::Kind::kDelete});
     EXPECT_THAT(std::string(parsed.status().message()), testing::HasSubstr(setting.first));
-    EXPECT_LT(parsed.status().message().size(), 250u);
+    EXPECT_LT(parsed.status().message().size(), 300u);
   }
   EXPECT_EQ(topics::ParseTopicConfig({{"retention.ms", "5"}}).status().message(),
             "retention.ms needs cleanup.policy=delete, but the policy is none");
