@@ -11,7 +11,9 @@ void CallBacklog::Add(ServerCall& call, const CallHandler& handler, bool is_urge
     --starts_left_;
     return handler(call);
   }
-  if (is_urgent && ++urgent_calls_[call.RemoteAddress()] <= kUrgentCallsPerTurn) {
+  if (is_urgent && overtaken_ < kCallsPerTurn / 2 &&
+      ++urgent_calls_[call.RemoteAddress()] <= kUrgentCallsPerTurn) {
+    ++overtaken_;
     // Only a turn clears the counts, and connections come and go.
     AskForTurn();
     return handler(call);
@@ -34,7 +36,7 @@ void CallBacklog::AskForTurn() {
 void CallBacklog::Turn() {
   awaits_turn_ = false;
   urgent_calls_.clear();
-  starts_left_ = kCallsPerTurn;
+  starts_left_ = kCallsPerTurn - std::exchange(overtaken_, 0);
   refusals_left_ = kRefusalsPerTurn;
   while (!waiting_.empty() && starts_left_ > 0 && refusals_left_ > 0) TakeOldest(/*is_full=*/false);
   if (!waiting_.empty()) AskForTurn();

@@ -43,7 +43,8 @@ class CallBacklog {
   static constexpr int kCallsPerTurn = 32;
   // To refuse thousands at once would take seconds, in which no call starts and no vote is read.
   static constexpr int kRefusalsPerTurn = 3 * kCallsPerTurn;
-  // For each connection. They do not count against the turn.
+  // For each connection. Together they take at most half of the next turn, because the Puts of many
+  // connections would otherwise bypass the backlog, and no overload would be refused.
   static constexpr int kUrgentCallsPerTurn = 4;
 
   // `ask_for_turn` must arrange one call of Turn, for when the poller has no event ready.
@@ -82,6 +83,8 @@ class CallBacklog {
   std::optional<Duration> wait_max_;
   int starts_left_ = kCallsPerTurn;
   int refusals_left_ = 0;
+  // The urgent calls that have started at once since the last turn.
+  int overtaken_ = 0;
   // The urgent calls since the last turn, by the remote address of their connection.
   absl::flat_hash_map<std::string, int> urgent_calls_;
 };

@@ -165,13 +165,19 @@ TEST_F(BacklogTest, EachConnectionStartsAFewUrgentCallsBetweenTwoTurns) {
   EXPECT_TRUE(has_turn);
   const size_t first_waiting = calls_.size();
   ASSERT_EQ(add(1'000, "reader", false), 0);
+  size_t overtaken = 1;
   for (size_t turn = 0; turn < 2; ++turn) {
     EXPECT_EQ(add(10, "reader", true), CallBacklog::kUrgentCallsPerTurn);
     EXPECT_EQ(add(10, "holder", true), CallBacklog::kUrgentCallsPerTurn);
     has_turn = false;
     backlog.Turn();
-    EXPECT_EQ(FirstOpen(), first_waiting + (turn + 1) * CallBacklog::kCallsPerTurn);
+    overtaken += size_t{2} * CallBacklog::kUrgentCallsPerTurn;
+    EXPECT_EQ(FirstOpen(), first_waiting + (turn + 1) * CallBacklog::kCallsPerTurn - overtaken);
   }
+  // However many connections there are, half of a turn is left for the calls that wait.
+  int started = 0;
+  for (int i = 0; i < 100; ++i) started += add(1, std::to_string(i), true);
+  EXPECT_EQ(started, CallBacklog::kCallsPerTurn / 2);
 }
 
 TEST_F(BacklogTest, TheFirstRefusalsDoNotStallThePoller) {
