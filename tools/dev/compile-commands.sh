@@ -15,7 +15,8 @@ use python
 
 quiet=(--noshow_progress "--ui_event_filters=-info")
 # Sources include the headers that are generated from the schemas, so these must exist.
-schemas="$(bazel query "${quiet[@]}" 'filter("(_protoc|:every_schema_header)$", kind(genrule, //...))')"
+generators='filter("(_protoc|:every_schema_header)$", kind(genrule, //...))'
+schemas="$(bazel query "${quiet[@]}" "${generators}")"
 # shellcheck disable=SC2086 # One word a target.
 bazel build --config=alone "${quiet[@]}" ${schemas}
 output_base="$(bazel info "${quiet[@]}" output_base)"

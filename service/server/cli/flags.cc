@@ -13,8 +13,6 @@
 namespace quorum::server {
 namespace {
 
-constexpr int64_t kYearMs = 31'536'000'000;
-
 bool IsListenAddress(const std::string& text) { return ParseListenAddress(text).has_value(); }
 
 bool IsListenAddressOrEmpty(const std::string& text) {

@@ -20,6 +20,8 @@
 
 namespace quorum::server {
 
+inline constexpr int64_t kYearMs = 31'536'000'000;
+
 // Each value is valid by itself. verb_configs.h checks their combinations.
 struct Flags {
   bool IsGiven(const std::string& name) const { return given.count(name) > 0; }
