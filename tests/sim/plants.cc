@@ -161,7 +161,7 @@ constexpr KnownPlant kKnownPlants[] = {
     {"FoldIsOfferedAtImageEnd", kFirstKeySeed + 137},
     {"HistoryPassesReset", kFirstKeySeed + 17},
     {"CompactedTopicIsCompressed", kFirstKeySeed + 1001},
-    {"LeaderCompressesBelowLevel", kFirstKeySeed + 1011},
+    {"LeaderCompressesBelowLevel", 1011},
     {"TurnWakeUpLost", kFirstLockSeed + 3},
     {"TurnNeverEnds", kFirstLockSeed + 3},
 };
