@@ -45,8 +45,8 @@ What is copied:
 Topics that fail:
   - --all leaves out a topic that cannot be read, saves the others, and fails. A rerun with the
     same directory adds the missing topics.
-  - In a series of --into, such a backup prunes nothing, and does not count toward --keep. So
-    the series grows until you fix or delete the topic.
+  - With --into, fix or delete that topic soon. A backup that lacks a topic prunes nothing, and
+    does not count toward --keep, so the series keeps growing.
 
 Destinations:
   - Paths are local: URLs, host:/path and an unexpanded ~ are refused, and remote:bucket gets a

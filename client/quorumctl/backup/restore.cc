@@ -56,7 +56,7 @@ What is restored:
 Failures and repeats:
   - The command stops at the first topic that fails, and keeps the earlier ones.
   - After an interruption, the same command resumes.
-  - After a success, the command changes nothing.
+  - Repeating a finished restore changes nothing.
   - You need --replace-id to roll back to the same backup again, or if the restored topic has
     lost a partition.
 
@@ -88,8 +88,8 @@ Consumers:
   - With -o json, endOffsets has the end of the restored records of each partition.
   - A consumer that was ahead of the backup gets RECORDS_LOST until you set its position to that
     end.
-  - A reader can start among the restored records only with the restored topic's id, as in tail
-    --from=OFFSET --id=ID, and not in a compacted topic.)";
+  - To start among the restored records, give the restored topic's id: tail --from=OFFSET --id=ID.
+    A compacted topic does not allow such a start.)";
 
 struct Restore : Command {
   // Empty: all topics of the backup.

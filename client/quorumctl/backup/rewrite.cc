@@ -43,13 +43,13 @@ Examples:
 How to use it:
   - The command writes a new backup for quorumctl restore, and needs no cluster.
   - Stop the topic's producers before you take the first backup.
-  - Records keep their offsets, and each key its order.
+  - Records keep their offsets, and the records of each key keep their order.
 
 Where keys go:
   - --partitions moves each key to the partition that the topic's key.partitioner chooses, or
     else murmur2.
-  - Every key must be in that partition under the old count too. With one partition, every key
-    passes that check, so a forgotten --key-delimiter goes unnoticed.
+  - Every key must already be in the partition of its hash under the old count. With one
+    partition, every key passes that check, so a forgotten --key-delimiter goes unnoticed.
   - Records without a key stay in place, but --compact refuses them.
   - --keys also refuses a key that is not in the partition of its hash. With --by-prefix, that
     is the hash of its first component, so any backup of one partition passes.

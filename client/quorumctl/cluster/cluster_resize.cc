@@ -28,8 +28,8 @@ Examples:
 
 What changes:
   - The command drains the nodes above SIZE, and cancels the drains of the others. It never
-    starts, stops or removes a node, so a drained node can return with its disk. It is refused
-    if a topic's replication factor exceeds the number of remaining nodes.
+    starts, stops or removes a node, so a drained node can return with its disk.
+  - The resize is refused if a topic's replication factor exceeds the number of remaining nodes.
   - The command lowers the replication factor of the metadata log by itself.
 
 Waiting and repeating:

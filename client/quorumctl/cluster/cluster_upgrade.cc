@@ -26,7 +26,7 @@ When to run it:
 What the levels change:
   - From format level 6 on, a leader that is silent for 750 ms is replaced, instead of after two
     seconds. If your machines stall for that long, first start the nodes with a
-    --silence-timeout-ms above their longest pause, or with 0, which turns it off.
+    --silence-timeout-ms above their longest pause. 0 turns that timeout off.
   - Level 7 allows the topic settings key.partitioner=prefix and deletion.protection.)";
 
 struct ClusterUpgrade : Command {

@@ -34,18 +34,19 @@ Examples:
 
 When it waits:
   - The command waits while the stop would cost a partition its majority.
-  - After --timeout, the command names those partitions, and the exit code is 1. It stops
-    nothing itself: stop the node within 20 seconds.
+  - After exit code 0, stop the node within 20 seconds. The command stops nothing itself.
+  - After --timeout, the command names those partitions, and the exit code is 1. Do not stop the
+    node then.
   - Concurrent commands for several nodes take turns, the highest id first.
   - The command also waits for a node that has lost files which its next start needs, because it
     may hold the last copy.
-
-When it does not wait:
-  - The command does not wait if waiting cannot help: for partitions with a replication factor
-    below 3 or without a majority, if all nodes are stopping, or if the node has not joined or
-    does not answer. A node counts as not answering once it is silent for 10 s, or for half of
-    --timeout if that is less.
   - A node with an id above 3 is drained while it waits for a higher node that is down.
+
+It does not wait where waiting cannot help:
+  - A partition has a replication factor below 3, or has no majority.
+  - All nodes are stopping.
+  - The node has not joined the cluster.
+  - The node is silent for 10 s, or for half of --timeout if that is less.
 
 Access:
   - On a secured cluster, give the command the operate role. With only observe, its stop notice

@@ -57,7 +57,8 @@ Batches:
     repeats the batches of one interval, and one more. A stop or a move still repeats nothing.
 
 Input:
-  - --from and --since apply only to a partition without a stored position.
+  - --from and --since apply only to a partition without a stored position. After adding partitions,
+    avoid --from=latest until each has a position, because the member would skip their records.
   - --since takes a time or an age, such as 2026-01-31T12:00Z or 2h. It uses the log append time,
     not a timestamp set by the producer.
   - A topic of keys needs history.ms. A deletion has no value in JSON, and is (tombstone) in text.
@@ -67,7 +68,8 @@ Output:
   - quorumctl copies each command's standard output in whole lines of up to 16 MiB, and stores the
     position after the copy. The unfinished line of a failed command is dropped.
   - Use --parallel=1 for binary output. The command then writes directly, as it does to a terminal.
-  - All commands share standard error. In the same pipe (2>&1), it can tear a line above 4 KiB.
+  - All commands share standard error. With 2>&1 into a pipe, a message can land inside an output
+    line of more than 4 KiB.
 
 Events:
   - The command fails, or its output cannot be written: its partition pauses for 0.1 s to 10 s, and

@@ -34,8 +34,8 @@ Examples:
   quorumctl status --watch=10s -o json
 
 The first line:
-  - It counts the under-replicated partitions, and those of them that would lose their majority with
-    one more node. Stop a node only when the second number is 0.
+  - It counts the under-replicated partitions, and those of them that would lose their majority if
+    one more node failed. Stop a node only when the second number is 0.
   - A partition with a replication factor below 3 survives no stop, and counts only while a replica
     is missing.
 
@@ -52,7 +52,8 @@ STATE:
 A voter counts as live if its leader hears it, and it has none of these marks:
   ?                the leader has not heard from it in this epoch
   no-room          its disk is nearly full
-  stalled, behind  it lags and receives no records; it has lagged for a long time
+  stalled          it lags and receives no records
+  behind           it has lagged for a long time
   unreachable      another voter cannot connect to it
   rolled-back      it lost records in a restart
   loading          it is installing a snapshot

@@ -150,9 +150,9 @@ Examples:
 
 Which value:
   - The value includes every write that was acknowledged before the command.
-  - Given a topic, the key picks the partition as in append. So write settings:2 if the producer
-    chose the partition, or if partitions were added.
-  - If another partition may have a missing key, the command says so.
+  - Given a topic, the key picks the partition as in append. Name the partition, as in settings:2,
+    if the producer chose it, or if partitions were added.
+  - If the key is not found but may be in another partition, the command says so.
   - A key with no value exits with code 3.
   - With --prefix, this is quorumctl list.
 

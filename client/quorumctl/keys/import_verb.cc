@@ -38,9 +38,9 @@ Input:
     be repeated.
 
 Partitions:
-  - A key goes to the named partition, or else to that of its hash.
-  - If the topic has several partitions but no key.partitioner, a key goes to the partition that
-    its line names.
+  - Given TOPIC:PARTITION, all keys go to that partition.
+  - Given a topic, a key goes to the partition of its hash. In a topic of several partitions without
+    key.partitioner, the key goes to the partition that its line names instead.
   - The command warns if get would look elsewhere.
 
 Failures and order:

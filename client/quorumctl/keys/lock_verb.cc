@@ -32,7 +32,7 @@ The lock:
   - The lock is a key with a TTL, in a topic of topic create --leases.
   - quorumctl waits until the key is absent, renews it while the command runs, and deletes it
     afterwards.
-  - Waiters get the lock in their order.
+  - Waiters get the lock in the order of their arrival.
   - The key's value ends with the holder's host and process id, which a waiter at a terminal
     sees.
   - A waiter that an outage or a full disk blocks warns about every 10 s.
@@ -62,7 +62,7 @@ Limits:
   - The lock counts as lost if it is not renewed for 0.9 of --ttl, or if the release finds it
     lost.
   - Put -- before the command, or quorumctl takes the command's options for its own.
-  - A lead-keeper process signals the command's process group. If it is killed itself, only the
+  - A lead-keeper process signals the command's process group. If the keeper is killed, only the
     command's first process dies.)";
 
 struct LockCommand : Command {

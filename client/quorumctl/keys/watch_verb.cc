@@ -81,11 +81,9 @@ Each line is an event:
 Watching:
   - Without KEY, all keys are watched.
   - The command reconnects by itself, and exits with code 4 if no node serves it for --timeout.
-    It also ends when the reader of its output has left, so a pipe into grep -m 1 ^put waits for
-    a key.
   - With -o json, the last line of each message has a resumeToken.
-  - Like tail, the command dies of SIGPIPE when its reader has left, which is exit code 141
-    under pipefail.)");
+  - To wait for a key, pipe the output into grep -m 1 ^put. Like tail, the command dies of SIGPIPE
+    when its reader has left, which is exit code 141 under pipefail.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

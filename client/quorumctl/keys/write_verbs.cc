@@ -195,7 +195,7 @@ Examples:
   quorumctl put live web/pod-1 pod-1:80 --ttl=15s
 
 Values:
-  - The topic is one of topic create --keys, or for --ttl of topic create --leases.
+  - Create the topic with topic create --keys. For --ttl, create it with --leases.
   - A file or standard input is stored byte for byte, with its final newline.
   - The output is the new version, for --if-version; get -o json shows it too.
   - A put without --ttl makes a leased key permanent.

@@ -57,8 +57,8 @@ Batches:
 Failures:
   - The command stops at Ctrl-C, and at the first line that is invalid or not committed. The
     error names that line. All earlier lines are in the log.
-  - If the line was invalid or unreadable, or was refused in an import into one partition, no
-    later one is.
+  - No later line is in the log if the named line was invalid or unreadable, or was refused in an
+    import into one partition.
   - After an unknown outcome, the log may hold a prefix of the lines from there on, so resume
     with the first line that the log lacks.
 
@@ -74,7 +74,7 @@ Partitions:
 Input:
   - Unless --keep-bytes is given, Windows line endings and byte order marks are stripped, and
     UTF-16 is refused.
-  - Plain lines lose these endings and marks only if the first line has them too.
+  - From plain lines, these endings and marks are stripped only if the first line has them too.
   - With --key-separator or --input=json, blank lines are skipped.
   - A line may have 16 MiB, or 50 MiB of JSON.
   - With --input=json, each line is an object as tail or list prints it: key and value in

@@ -27,10 +27,12 @@ Examples:
   quorumctl certs check pki/shop -o json | jq .certificate.expireTime
 
 The exit code is 1 if a file is missing, corrupt or expired, if the files do not match, or if a
-client certificate names no principal. Without --as, a certificate with a urn:quorum: URI is checked
-as a node's, any other with clientAuth as a client's, and the rest for --client-tls-dir.
+client certificate names no principal.
 
-Without --as, the command also verifies a client certificate against ca.crt.)";
+Without --as:
+  - A certificate with a urn:quorum: URI is checked as a node's.
+  - Any other certificate with clientAuth is checked as a client's, and verified against ca.crt.
+  - A certificate with neither is checked for --client-tls-dir.)";
 
 struct CertsCheck : Command {
   std::string dir;

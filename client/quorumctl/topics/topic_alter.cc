@@ -182,11 +182,10 @@ Settings:
 Partitions:
   - --partitions needs one live node per replica.
   - Added partitions are empty and no record moves, so a keyed topic is refused without --force.
-  - The command refuses a topic whose policy is compact or snapshot, or if it finds a key in a
-    sample of any partition's oldest and newest records.
+  - A topic counts as keyed if its policy is compact or snapshot, or if quorumctl finds a key in a
+    sample of each partition's oldest and newest records. The server itself checks no records.
   - Add partitions to a topic's consumer groups first, with --force.
-  - The server itself checks no records, and refuses a topic with key.partitioner, which can
-    never grow.
+  - A topic with key.partitioner can never grow, even with --force.
   - Growth is also refused if the topic predates a recovery of the metadata log, because an
     absent node may hold partitions that the recovered log does not know.
   - Use quorumctl rewrite to repartition a topic that is refused, or to switch to

@@ -85,10 +85,12 @@ const Verb<TopicDescribe> kTopicDescribe("topic describe", R"(Show a topic's set
 Examples:
   quorumctl topic describe orders
 
-This command and quorumctl status show a topic's keys, their memory, leases, watchers and nearest
-limit ("keys" in JSON). These commands load no key table. So they count only the tables that the
-responding nodes have in memory, as of each table's last use. A tenant sees these figures for a
-topic that it names.)");
+Keys:
+  - This command and quorumctl status show a topic's keys, their memory, leases, watchers and
+    nearest limit ("keys" in JSON).
+  - The figures cover only the key tables that the responding nodes have in memory, as of each
+    table's last use, because neither command loads a table.
+  - A caller with only topic roles sees these figures for a topic that it names.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -42,8 +42,8 @@ Examples:
 
 The topic needs cleanup.policy=delete.
 
-Records that a release before 0.8.0 wrote without a policy form one segment, which expires only as a
-whole, so trim them to free their space sooner.)");
+Trim the records that a release before 0.8.0 wrote without a cleanup policy, to free their space
+sooner. They form one segment, which retention deletes only as a whole.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -304,9 +304,9 @@ std::vector<Flag> TimeFlags(Flags* flags) {
           "fetch_timeout_ms", &raft.fetch_timeout, 40, 600'000,
           "[stable] How long a leader may answer no Fetch before a follower campaigns. 2000 as in "
           "Kafka. It must be above the election timeout, and more than twice the fetch wait. "
-          "Two shorter sets of this flag, the request timeout, the election timeout, its "
-          "backoff and the fetch wait work, but are not recommended: "
-          "1000/1000/500/500/250, and 600/600/300/300/150."),
+          "Two sets of shorter times work, but are not recommended: 1000/1000/500/500/250 and "
+          "600/600/300/300/150. Their order is this flag, request timeout, election timeout, "
+          "election backoff, fetch wait."),
       RangeFlag(
           "silence_timeout_ms", raft::kSilenceTimeout / std::chrono::milliseconds(1),
           [&raft](int64_t ms) { raft.silence_timeout = std::chrono::milliseconds(ms); }, 0, 600'000,
@@ -361,10 +361,19 @@ usage: quorumd dev [--data-dir=DIR] [FLAGS]
        quorumd recover unfence --data-dir=DIR [--accept-loss=N]
        quorumd idle
 
-dev runs one node for trials and tests, and needs no format. It rejects --cluster-id, --node-id and
---bootstrap, and its certificates must use the cluster id quorumd-dev. idle only waits for SIGTERM,
-and keeps a container alive for recover. The PLAN - is standard input.
+verbs:
+  dev      runs one node for trials and tests, and needs no format. It rejects --cluster-id,
+           --node-id and --bootstrap, and its certificates must use the cluster id quorumd-dev.
+  serve    runs a node on a formatted data directory. It is the default verb.
+  format   prepares a data directory, to bootstrap a cluster or to join one.
+  dump     prints the contents of a data directory, or saves its topics as a backup.
+  verify   checks a data directory for corruption.
+  recover  restores a lost majority, with a plan of quorumctl recover plan. The PLAN - is standard
+           input. recover unfence lets a node vote again after lost peers have rejected it.
+  idle     only waits for SIGTERM, and keeps a container alive for recover.
 
+examples:
+  quorumd dev
   quorumd format --data-dir=d1 --cluster-id=demo --node-id=1 \
     --directory-id=3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a01 \
     --initial-voters=1@127.0.0.1:7101:3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a01
@@ -379,9 +388,10 @@ exit codes:
   5  an internal assertion failed
 With every code except 0, the last line on standard error is FATAL reason=TOKEN and an explanation.
 
---flagfile=PATH reads flags from a file, and may be repeated. The file may have # comments, quotes,
-several flags in a line, and \ at the end of a line. Variables and ~ are not expanded. A file may
-have 1 MiB, 10,000 flags, and 64 KiB per line.
+flag files:
+  --flagfile=PATH reads flags from a file, and may be repeated. The file may have # comments,
+  quotes, several flags in a line, and \ at the end of a line. Variables and ~ are not expanded.
+  A file may have 1 MiB, 10,000 flags, and 64 KiB per line.
 
 flags ('-' and '_' are the same in a name; quorumd VERB --help shows only those of that verb):
 )";

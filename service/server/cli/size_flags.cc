@@ -106,7 +106,7 @@ std::vector<Flag> SnapshotFlags(Flags* flags) {
                  "[advanced] Bytes of memory for snapshot chunks that this node downloads. Chunks "
                  "for other nodes may take as much again, and so may those for readers. 16 MiB are "
                  "enough for 16 downloads at a time. "
-                 "Raise it above 16 shards."),
+                 "Raise it on a node with more than 16 shards."),
       NumberFlag("fold_memory", &serve.images.fold_memory, kMiB, kTiB,
                  "[advanced] Bytes of memory for the keys of a compaction. If the keys do not fit, "
                  "the log is read several times, with the same result. 64 MiB hold several hundred "
@@ -119,9 +119,10 @@ std::vector<Flag> SnapshotFlags(Flags* flags) {
                  "[stable] The scrub's read limit in bytes per second, split among the node's "
                  "shards. 16 MiB are enough for 1.3 TiB a day."),
       NumberFlag("compaction_rate", &serve.shard.snapshots.paced_fold_rate, 64 * kKiB, kTiB,
-                 "[advanced] The bytes per second of snapshots that this node's leaders compact "
-                 "because much of them may be deleted or overwritten; 16 times as many while a "
-                 "disk needs space. Compactions that segment.bytes triggers have no limit."),
+                 "[advanced] Limit, in bytes per second, of the compactions that this node's "
+                 "leaders start because much of a snapshot may be deleted or overwritten. It is "
+                 "16 times as high while a disk needs space. Compactions that segment.bytes "
+                 "triggers have no limit."),
       NumberFlag(
           "metadata_segment_bytes", &serve.controller.metadata_segment_bytes, kKiB, kGiB,
           "[advanced] The metadata log is compacted after it has grown by this many bytes. The "
