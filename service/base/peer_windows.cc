@@ -100,4 +100,10 @@ Duration PeerWindows::RoundTrip(const ReplicaKey& peer) {
   return found == links_.end() ? Duration::max() : found->second.fastest;
 }
 
+uint64_t PeerWindows::Arrived(const ReplicaKey& peer) {
+  MutexLock lock(&mutex_);
+  const auto found = links_.find(peer);
+  return found == links_.end() ? 0 : found->second.arrived;
+}
+
 }  // namespace quorum

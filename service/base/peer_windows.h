@@ -87,6 +87,8 @@ class PeerWindows {
            MonoTime now);
   // The shortest time that a request to the peer has taken; Duration::max() before the first.
   Duration RoundTrip(const ReplicaKey& peer);
+  // The bytes that have counted as throughput of the link from the peer.
+  uint64_t Arrived(const ReplicaKey& peer);
 
  private:
   // A flow's last response that used half of its budget, or its last request that timed out.

@@ -162,6 +162,9 @@ constexpr KnownPlant kKnownPlants[] = {
     {"HistoryPassesReset", kFirstKeySeed + 17},
     {"CompactedTopicIsCompressed", kFirstKeySeed + 1001},
     {"LeaderCompressesBelowLevel", 1011},
+    {"CompressedBatchKeepsLevel", 1011},
+    {"ReaderGetsCompressedForm", 1007},
+    {"LinkIsMeasuredInPlainBytes", 1007},
     {"TurnWakeUpLost", kFirstLockSeed + 3},
     {"TurnNeverEnds", kFirstLockSeed + 3},
 };

@@ -34,6 +34,49 @@ std::optional<std::pair<SimNode*, PartitionId>> FindDeposed(
   return std::nullopt;
 }
 
+// The Fetch of a client with bare stubs, which knows nothing of compression.
+shard::LaneRequest AnonymousFetch(const World& world, const SimNode& leader, PartitionId partition,
+                                  OffsetAndEpoch from, size_t bytes_max) {
+  shard::FetchEntry entry;
+  entry.partition = partition;
+  entry.current_leader_epoch = leader.Find(partition)->election().epoch;
+  entry.fetch_offset = from.offset;
+  entry.last_fetched_epoch = from.epoch;
+  shard::FetchBatch batch;
+  batch.fetcher = shard::AsAnybody{};
+  batch.max_wait = world.options.raft.fetch_max_wait;
+  batch.max_bytes = bytes_max;
+  batch.entries = {entry};
+  shard::LaneRequest request;
+  request.envelope.to.key = leader.key();
+  request.envelope.lane = shard::LaneOf(partition, world.options.lanes);
+  request.body = std::move(batch);
+  return request;
+}
+
+void CheckPlain(const shard::LaneResponse& response, World& world) {
+  const auto* answer = std::get_if<shard::FetchAnswer>(&response.body);
+  if (answer == nullptr) return;
+  for (const shard::FetchAnswerEntry& entry : answer->entries) {
+    for (const RecordBatch& batch : entry.batches) {
+      if (!batch.is_compressed()) continue;
+      world.failure.Report("compression", "an anonymous reader gets a compressed batch");
+    }
+  }
+}
+
+// Fetches a partition from its start, if this node leads it and has committed records.
+void FetchBacklog(World& world, SimNode& node, PartitionId partition) {
+  const raft::Replica* replica = node.Find(partition);
+  if (replica == nullptr || !replica->is_ready_leader()) return;
+  const OffsetAndEpoch start = replica->log().StartPoint();
+  if (replica->committed() <= start.offset) return;
+  shard::LaneRequest request = AnonymousFetch(world, node, partition, start, size_t{1} << 20);
+  shard::ShardApi* shard = node.ShardOf(request.envelope.lane);
+  (void)shard->Post(std::move(request),
+                    [&world](const shard::LaneResponse& answer) { CheckPlain(answer, world); });
+}
+
 // Readers that wait at the end of the log of the newest partition. Only some seeds have them, and
 // then twice as many as a leader lets wait. They must not keep voters from fetching, so they go on
 // to the end of the run, when all replicas must be up to date.
@@ -74,7 +117,9 @@ class WaitingReaders : public std::enable_shared_from_this<WaitingReaders> {
     const auto& partitions = world_.catalog.partitions();
     SimNode* leader = partitions.empty() ? nullptr : LeaderOf(partitions.rbegin()->first);
     if (leader == nullptr) return;
-    shard::LaneRequest request = RequestFor(*leader, partitions.rbegin()->first);
+    const PartitionId partition = partitions.rbegin()->first;
+    shard::LaneRequest request =
+        AnonymousFetch(world_, *leader, partition, leader->Find(partition)->log().EndPoint(), 1);
     shard::ShardApi* shard = leader->ShardOf(request.envelope.lane);
     (void)shard->Post(std::move(request), [self = shared_from_this(), reader,
                                            asked](const shard::LaneResponse& answer) {
@@ -82,34 +127,12 @@ class WaitingReaders : public std::enable_shared_from_this<WaitingReaders> {
     });
   }
 
-  shard::LaneRequest RequestFor(const SimNode& leader, PartitionId partition) const {
-    const raft::Replica& replica = *leader.Find(partition);
-    shard::FetchEntry entry;
-    entry.partition = partition;
-    entry.current_leader_epoch = replica.election().epoch;
-    entry.fetch_offset = replica.log().end();
-    entry.last_fetched_epoch = replica.log().EndPoint().epoch;
-    shard::FetchBatch batch;
-    batch.fetcher = shard::AsAnybody{};
-    batch.max_wait = world_.options.raft.fetch_max_wait;
-    batch.max_bytes = 1;
-    batch.entries = {entry};
-    shard::LaneRequest request;
-    request.envelope.to.key = leader.key();
-    request.envelope.lane = shard::LaneOf(partition, world_.options.lanes);
-    request.body = std::move(batch);
-    return request;
-  }
-
   // A refused reader soon asks again, so that it takes every place that becomes free.
   void OnAnswer(size_t reader, const shard::LaneResponse& response) {
     const auto* answer = std::get_if<shard::FetchAnswer>(&response.body);
     const bool served = answer != nullptr && !answer->entries.empty() &&
                         answer->entries[0].header.error == raft::RaftError::kNone;
-    if (served && !answer->entries[0].batches.empty() &&
-        answer->entries[0].batches[0].is_compressed()) {
-      world_.failure.Report("compression", "an anonymous reader gets a compressed batch");
-    }
+    CheckPlain(response, world_);
     AskAfter(served ? world_.options.round_cost : world_.options.raft.fetch_max_wait / 8, reader);
   }
 
@@ -398,7 +421,9 @@ void Workload::DescribeSometimes() {
       world_.sessions.OnProven(id, shard::LaneOf(description.partition, world_.options.lanes),
                                asked_at, description);
     };
-    (void)node.Post(call.partition, std::move(call));
+    const PartitionId partition = call.partition;
+    (void)node.Post(partition, std::move(call));
+    if (world_.options.compressed_bytes_min.has_value()) FetchBacklog(world_, node, partition);
     DescribeSometimes();
   });
 }

@@ -84,6 +84,7 @@ void SimNode::OpenShards(const storage::RecoveredStore& store) {
     replicas[SlotOf(replica.partition)].push_back(replica);
   }
   starts_ = store.starts;
+  carried_from_.clear();
   slots_.resize(shard_count_);
   loops_.assign(shard_count_ + 1, Loop());
   shard::ShardSeams seams{

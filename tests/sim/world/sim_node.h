@@ -16,6 +16,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -260,6 +261,7 @@ class SimNode : public NetworkHost,
   // Does the same as DiskSpaceMonitor in service/server.
   void WatchDisk();
   void CheckCredit(Lane lane);
+  void CheckThroughput(const ReplicaKey& peer);
   void CheckSignsOfLife(const shard::PeerIdentity& follower, const shard::LaneResponse& response);
   void CountRecords(const storage::WriteSet& set);
   bool MayFetchWithoutRoom(PartitionId partition, uint64_t bytes);
@@ -312,6 +314,8 @@ class SimNode : public NetworkHost,
   std::optional<PeerPulse> pulse_;
   std::optional<SimSilence> silence_;
   std::optional<PeerWindows> windows_;
+  // The bytes of records and snapshots that the links have carried to this process.
+  std::map<ReplicaKey, uint64_t> carried_from_;
   std::vector<std::unique_ptr<shard::Shard>> slots_;
   std::unique_ptr<controller::NodeController> controller_;
   std::vector<Loop> loops_;

@@ -161,6 +161,14 @@ void SimNode::CheckCredit(Lane lane) {
                         " fetched bytes wait for its disk");
 }
 
+// A window that grew with more bytes than its link has carried would let responses time out.
+void SimNode::CheckThroughput(const ReplicaKey& peer) {
+  if (windows_->Arrived(peer) <= carried_from_[peer]) return;
+  world_.failure.Report("window", "node ", id_.value(), " counts ", windows_->Arrived(peer),
+                        " bytes from ", ToText(peer), ", whose link has carried ",
+                        carried_from_[peer]);
+}
+
 // Check-quorum may count a follower only for a time at which a message of it has arrived.
 void SimNode::CheckSignsOfLife(const shard::PeerIdentity& follower,
                                const shard::LaneResponse& response) {
@@ -182,10 +190,13 @@ void SimNode::Send(shard::LaneRequest request, Duration timeout, shard::PeerDone
     world_.oracle.OnFetchLeaves(process(), *fetch);
     if (fetch->session.has_value() && fetch->session->standing) CheckCredit(request.envelope.lane);
     world_.snapshots.OnClock(id_, clock_.WallTimeMs());
+    CheckThroughput(request.envelope.to.key);
   }
+  const ReplicaKey peer = request.envelope.to.key;
   world_.network.Call(id_, std::move(request), timeout,
-                      [this, done = std::move(done)](shard::PeerResult result) {
+                      [this, peer, done = std::move(done)](shard::PeerResult result) {
                         if (result.response.has_value()) {
+                          carried_from_[peer] += shard::BytesOnLink(*result.response);
                           world_.voters.OnHeard(id_, result.response->responder.key);
                           liveness_->NoteHeard(result.response->responder.key.id);
                         }
