@@ -145,10 +145,11 @@ class Options {
     return Number(names, field, 1, std::numeric_limits<int32_t>::max(), help);
   }
 
-  // A Duration of 1ms to 24h.
+  // A Duration of 1ms to 24h. A command that refuses some of these says so in `expected`.
   template <typename F>
-  Option& Time(const std::string& names, F* field, const std::string& help) {
-    Option& option = Value(names, field, ParseTimeout, "a time of 1ms to 24h, such as 30s", help);
+  Option& Time(const std::string& names, F* field, const std::string& help,
+               const char* expected = "a time of 1ms to 24h, such as 30s") {
+    Option& option = Value(names, field, ParseTimeout, expected, help);
     option.type = "DURATION";
     return option;
   }

@@ -27,7 +27,8 @@ What the levels change:
   - From format level 6 on, a leader that is silent for 750 ms is replaced, instead of after two
     seconds. If your machines stall for that long, first start the nodes with a
     --silence-timeout-ms above their longest pause. 0 turns that timeout off.
-  - Level 7 allows the topic settings key.partitioner=prefix and deletion.protection.)";
+  - Level 7 allows the topic settings key.partitioner=prefix and deletion.protection.
+  - From level 7 on, leaders compress batches, unless the nodes have --compress-batches=false.)";
 
 struct ClusterUpgrade : Command {
   std::vector<NodeId> without;

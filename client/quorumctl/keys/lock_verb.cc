@@ -75,7 +75,10 @@ struct LockCommand : Command {
     options.Topic(&target.topic, "A topic with leases").Required();
     options.NonEmpty("KEY", &key, "The name of the lock").Required();
     job.Declare(options);
-    options.Time("--ttl", &ttl, "The lock outlives a dead holder by this time").Default("15s");
+    options
+        .Time("--ttl", &ttl, "The lock outlives a dead holder by this time",
+              "a time of 1s to 24h, such as 30s")
+        .Default("15s");
   }
   std::string Check(const Globals&) override {
     if (ttl < std::chrono::seconds(1)) return "--ttl must be at least 1s";

@@ -112,7 +112,8 @@ struct PutKey : Command {
     options.NonEmpty("--value-file", &value_file, "Take the value from there; - is standard input")
         .PathOrDash()
         .Excludes("--value");
-    options.Time("--ttl", &ttl, "Let the key expire unless it is written again; 1s to 24h");
+    options.Time("--ttl", &ttl, "Let the key expire unless it is written again; 1s to 24h",
+                 "a time of 1s to 24h, such as 30s");
     conditions.Declare(options);
     options.Flag("--if-absent", &conditions.absent, "Only if the key has no value")
         .Excludes("--if-version")

@@ -66,6 +66,12 @@ TEST_F(KeyVerbsTest, Put_WaitsASecondForAProducerIdOrASixthOfItsTtlIfItHasNoCond
   EXPECT_EQ(asked[1].timeout().seconds(), 1);
 }
 
+TEST_F(KeyVerbsTest, ATooLongTtlIsToldTheRangeOfATtl) {
+  EXPECT_THAT(Run({"put", "live", "k", "v", "--ttl=25h"}).err, testing::HasSubstr("1s to 24h"));
+  EXPECT_THAT(RunAsGiven({"lock", "live", "a", "--ttl=25h", "--", "true"}).err,
+              testing::HasSubstr("1s to 24h"));
+}
+
 TEST_F(KeyVerbsTest, Lock_NamesTheHolderOnlyAtATerminal) {
   Fail(node_.txn, AsRefused({google::rpc::ABORTED, "CONDITION_FAILED"}));
   v1::GetKeyResponse held;
