@@ -229,6 +229,17 @@ class ConsumeTest(unittest.TestCase):
         """)
         self.assertEqual(self.bash("values small"), "A\n")
 
+    def test_the_pipeline_refuses_the_snapshot_of_a_compacted_input(self):
+        self.bash(f"""
+            quorumctl topic create folded --config=cleanup.policy=compact
+            quorumctl topic create unfolded
+            quorumctl append folded --key=k v
+            quorumctl backup folded --to=folded-backup
+            quorumctl restore folded --from=folded-backup --replace
+            timeout 300 .quorum/pipeline {NODES} folded unfolded 2>&1 || true
+        """, "the input is compacted")
+        self.assertEqual(self.bash("values unfolded"), "")
+
     def test_node_js_loses_nothing_and_skips_nothing(self):
         self.bash("""
             quorumctl topic create js --partitions=2

@@ -41,6 +41,9 @@ func run(ctx context.Context, client *quorum.Client, input, output string) error
 			if err != nil {
 				return err
 			}
+			if entry.Next.Offset == 0 {
+				log.Fatal("the input is compacted")
+			}
 			position, _ := json.Marshal(entry.Next)
 			// One append: the log gets both records or neither.
 			shard.Send(ctx, quorum.Record{Key: entry.Key, Value: bytes.ToUpper(entry.Value)},
