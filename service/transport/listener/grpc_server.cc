@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "service/base/grpc_version/grpc_options.h"
+#include "service/rpc/dispatch/methods.h"
 #include "service/rpc/wire_limits.h"
 #include "service/transport/listener/accept_guard.h"
 #include "service/transport/listener/acceptor.h"
@@ -81,17 +82,18 @@ void LimitTimes(const SecuredPort& secured, grpc::ChannelArguments* arguments) {
 // Only the calls that bring the load wait. Replication, elections, probes and operators overtake
 // them. So does AwaitTurn, because the libraries stop queueing for locks after its refusal.
 BacklogRule BacklogRuleOf(absl::string_view path) {
-  if (!absl::ConsumePrefix(&path, "/quorum.v1.")) return BacklogRule::kNeverWaits;
+  if (!IsForClients(path.substr(1, path.rfind('/') - 1))) return BacklogRule::kNeverWaits;
+  absl::ConsumePrefix(&path, "/quorum.v1.");
   // Other nodes ask for a ReadIndex with it, and probe a replaced leader.
   if (path == "LogService/ListOffsets") return BacklogRule::kNeverWaits;
   // The backlog reads no request, and any of these may renew a lease.
   if (path == "KeyService/Put" || path == "KeyService/Txn" || path == "CommitService/Commit") {
     return BacklogRule::kUrgent;
   }
-  for (const char* service : {"LogService/", "KeyService/", "HistoryService/"}) {
-    if (absl::StartsWith(path, service)) return BacklogRule::kWaits;
+  for (const char* service : {"AdminService/", "LeadService/", "TurnService/"}) {
+    if (absl::StartsWith(path, service)) return BacklogRule::kNeverWaits;
   }
-  return BacklogRule::kNeverWaits;
+  return BacklogRule::kWaits;
 }
 
 // gRPC ends any call above its limit, also calls of other nodes. So the limit should be far above

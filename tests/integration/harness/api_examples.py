@@ -16,8 +16,7 @@ import sys
 
 from local_cluster import WAIT_SECONDS
 
-SERVICES = [f"quorum.v1.{name}Service"
-            for name in ("Log", "Key", "Commit", "History", "Lead", "Admin")]
+CLIENT_SERVICE = re.compile(r"quorum\.v1\.(?!(?:Voter|Observer|Node)Service)\w+")
 # Fields whose numbers must be exactly those of the document, because they are the same in every
 # run.
 EXACT = {"partition", "partitionCount", "replicaCount", "offsetDelta", "recordCount", "code"}
@@ -133,7 +132,9 @@ def main():
         call = re.search(r"\S+/\w+", command.rsplit("127.0.0.1", 1)[1])
         wrong = judge(answer, run(grpcurl, base_port, command))
         verdict(f"example: {call.group() if call else command}", wrong and f"{command}\n{wrong}")
-    for service in SERVICES:
+    services = run(grpcurl, base_port, "grpcurl -plaintext 127.0.0.1:7101 list").stdout.decode()
+    verdict("reflection lists the services", "" if "quorum.v1.LogService" in services else "no")
+    for service in CLIENT_SERVICE.findall(services):
         listed = run(grpcurl, base_port, f"grpcurl -plaintext 127.0.0.1:7101 list {service}")
         for name in listed.stdout.decode().split():
             call = "/".join(name.rsplit(".", 1))

@@ -36,5 +36,14 @@ TEST(BacklogRuleTest, ReadIndexNeverWaitsAndRenewalsAreUrgent) {
   }
 }
 
+TEST(BacklogRuleTest, NodesAndOperatorsNeverWaitButTheClientsOfANewServiceDo) {
+  for (const char* path :
+       {"/quorum.v1.VoterService/Vote", "/quorum.v1.ObserverService/Fetch",
+        "/quorum.v1.NodeService/ReportPlans", "/quorum.v1.AdminService/AddVoter"}) {
+    EXPECT_EQ(BacklogRuleOf(path), BacklogRule::kNeverWaits) << path;
+  }
+  EXPECT_EQ(BacklogRuleOf("/quorum.v1.FutureService/Call"), BacklogRule::kWaits);
+}
+
 }  // namespace
 }  // namespace quorum::transport
