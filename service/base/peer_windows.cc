@@ -48,7 +48,8 @@ PeerWindows::Budget PeerWindows::Ask(const Rules& rules, const ReplicaKey& peer,
     bytes = 0;
   }
   bytes = std::min(std::max(bytes, rules.limits.grant_min), bytes_max);
-  return Budget{peer, flow, bytes, backlogged, now, link.arrived, link.window};
+  const size_t plain_bytes = bytes * (backlogged ? own->second.expansion : 1);
+  return Budget{peer, flow, bytes, backlogged, now, link.arrived, link.window, plain_bytes};
 }
 
 void PeerWindows::End(const Rules& rules, const Budget& budget,
@@ -59,11 +60,13 @@ void PeerWindows::End(const Rules& rules, const Budget& budget,
   MutexLock lock(&mutex_);
   Link& link = LinkTo(rules, budget.peer, now);
   if (arrival.has_value()) {
-    link.arrived += arrival->bytes - arrival->saved;
+    const size_t travelled = arrival->bytes - arrival->saved;
+    link.arrived += travelled;
     link.fastest = std::min(link.fastest, took);
     const size_t used = arrival->bytes + arrival->sent_ahead;
     if (arrival->bytes > 0 && 2 * used >= budget.bytes) {
-      link.demands[budget.flow] = Demand{used, arrival->of_catalog, now};
+      const size_t expansion = arrival->bytes / std::max<size_t>(travelled, 1);
+      link.demands[budget.flow] = Demand{used, arrival->of_catalog, now, expansion};
     } else {
       const auto own = link.demands.find(budget.flow);
       if (own != link.demands.end() && own->second.bytes == 0) link.demands.erase(own);

@@ -13,6 +13,9 @@
 // proportion to its lanes, because all lanes may get records at once. The window begins small, and
 // adapts to the throughput that is measured during each request.
 //
+// Windows and budgets count the bytes that travel. A backlog of compressed batches may have more
+// plain bytes than its budget, or it would never fill the link, and the window would not grow.
+//
 // Thread: any. Each call takes a short lock.
 
 #pragma once
@@ -61,6 +64,8 @@ class PeerWindows {
     // The total bytes received from the peer at the time `at`.
     uint64_t arrived_before = 0;
     size_t window = 0;
+    // The plain size of `bytes`, if they compress like the flow's last response.
+    size_t plain_bytes = 0;
   };
 
   struct Arrival {
@@ -97,6 +102,8 @@ class PeerWindows {
     size_t bytes = 0;
     bool of_catalog = false;
     MonoTime at;
+    // The plain bytes for each byte that has travelled.
+    size_t expansion = 1;
   };
   struct Link {
     size_t window = 0;

@@ -320,6 +320,12 @@ enum class Plant {
   kReaderGetsCompressedForm,
   // The window of a link grows with the plain size of compressed batches.
   kLinkIsMeasuredInPlainBytes,
+  // A response fills its plain budget with more bytes than the follower's link carries in time.
+  kResponseOutgrowsLink,
+  // A batch leaves in chunks although its compressed form fits into the response.
+  kPlainSizeDecidesOnChunks,
+  // The budget of a Fetch counts compressed bytes, so the plain ones overrun the follower's memory.
+  kBudgetCountsStoredBytes,
 };
 
 #ifdef QUORUM_PLANTS

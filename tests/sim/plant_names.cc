@@ -163,6 +163,9 @@ constexpr NamedPlant kPlants[] = {
     {"CompactedTopicIsCompressed", Plant::kCompactedTopicIsCompressed},
     {"ReaderGetsCompressedForm", Plant::kReaderGetsCompressedForm},
     {"LinkIsMeasuredInPlainBytes", Plant::kLinkIsMeasuredInPlainBytes},
+    {"ResponseOutgrowsLink", Plant::kResponseOutgrowsLink},
+    {"PlainSizeDecidesOnChunks", Plant::kPlainSizeDecidesOnChunks},
+    {"BudgetCountsStoredBytes", Plant::kBudgetCountsStoredBytes},
 };
 
 }  // namespace

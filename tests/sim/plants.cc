@@ -165,6 +165,9 @@ constexpr KnownPlant kKnownPlants[] = {
     {"CompressedBatchKeepsLevel", 1011},
     {"ReaderGetsCompressedForm", 1007},
     {"LinkIsMeasuredInPlainBytes", 1007},
+    {"ResponseOutgrowsLink", 1911},
+    {"PlainSizeDecidesOnChunks", 1044},
+    {"BudgetCountsStoredBytes", 1017},
     {"TurnWakeUpLost", kFirstLockSeed + 3},
     {"TurnNeverEnds", kFirstLockSeed + 3},
 };

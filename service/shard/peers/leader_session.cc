@@ -86,12 +86,13 @@ std::optional<LeaderSession::Released> LeaderSession::Execute(const FetchBatch& 
   executed_request_ = batch.session->request_number;
   executed_at_ = now;
   newest_answer_seen_ = std::max(newest_answer_seen_, batch.session->newest_answer_seen);
-  credit_.OnRequest(newest_answer_seen_, batch.session->standing ? batch.max_bytes : 0);
   disk_room_ = batch.session->disk_room;
   wall_time_ms_ = batch.session->wall_time_ms;
   if (disk_room_ < DiskRoom::kNone) bytes_without_room_ = 0;
   max_bytes_ = batch.max_bytes;
   piece_bytes_ = batch.session->piece_bytes;
+  credit_.OnRequest(newest_answer_seen_,
+                    batch.session->standing ? std::min(max_bytes_, LinkBytesMax()) : 0);
   parked_ = Parked{executed_request_, deadline, std::move(reply), grace};
   return released;
 }

@@ -256,8 +256,10 @@ class LeaderSession {
     size_t bytes_left = 0;
     // A larger batch leaves in pieces; 0 if the follower takes none.
     size_t piece_bytes = 0;
-    // Records from the disk are cut to this size; 0 if they are not.
+    // The records of a partition are cut to this size on the link; 0 if they are not.
     size_t cut_bytes = 0;
+    // The bytes on the link so far. `bytes_left` counts plain bytes.
+    size_t on_link = 0;
     bool has_records = false;
     // The bytes that leave on credit.
     size_t ahead_bytes = 0;
@@ -273,6 +275,7 @@ class LeaderSession {
   // The entry in which the follower claims to follow the partition in this epoch; null if there is
   // none.
   const Entry* FindClaim(PartitionId partition, Epoch epoch) const;
+  size_t LinkBytesMax() const;
   Gathering GatherReady(const ReadCache& read_cache);
   void GatherSmall(const ReadCache& read_cache, Gathering* gathering);
   // Puts a ready answer into `gathering`, or has its records read from the disk. Returns false if

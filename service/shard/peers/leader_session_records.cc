@@ -1,12 +1,14 @@
 // The part of LeaderSession that chooses the records of an answer, and budgets its disk reads.
 
 #include <algorithm>
+#include <limits>
 #include <optional>
 #include <string>
 #include <tuple>
 #include <utility>
 #include <vector>
 
+#include "service/base/plant.h"
 #include "service/shard/peers/leader_session.h"
 
 namespace quorum::shard {
@@ -18,6 +20,13 @@ OffsetAndEpoch EndOf(const RecordBatch& batch) { return {batch.next_offset(), ba
 void LowerLimit(size_t to, size_t* limit) { *limit = *limit == 0 ? to : std::min(*limit, to); }
 
 }  // namespace
+
+// A follower that expects compressed batches asks for more plain bytes than its link carries.
+size_t LeaderSession::LinkBytesMax() const {
+  const bool is_limited = accepts_compressed_ && piece_bytes_ > 0 && piece_bytes_ < max_bytes_ &&
+                          !Planted(Plant::kResponseOutgrowsLink);
+  return is_limited ? piece_bytes_ : std::numeric_limits<size_t>::max();
+}
 
 LeaderSession::Gathering LeaderSession::GatherReady(const ReadCache& read_cache) {
   Gathering gathering;
@@ -107,41 +116,52 @@ void LeaderSession::GatherSmall(const ReadCache& read_cache, Gathering* gatherin
 bool LeaderSession::Gather(PartitionId partition, Ready* ready, const ReadCache& read_cache,
                            Gathering* gathering) {
   std::vector<RecordBatch>& batches = ready->entry.batches;
+  const size_t link_left = LinkBytesMax() - std::min(LinkBytesMax(), gathering->on_link);
+  const size_t room = link_left == 0 ? 0 : gathering->bytes_left;
   if (ready->range.has_value()) {
     const bool disk_full = bytes_without_room_ >= kBytesWithoutRoomMax * lanes_.size();
     if (disk_full && partition != kMetadataPartition) return false;
-    if (gathering->has_records && gathering->bytes_left == 0) return false;
-    auto cached = read_cache(partition, *ready->range, gathering->bytes_left);
+    if (gathering->has_records && room == 0) return false;
+    auto cached = read_cache(partition, *ready->range, room);
     if (!cached.has_value()) return ReadLater(partition, *ready, gathering);
     if (cached->empty()) return false;
     batches = *std::move(cached);
   }
   if (!accepts_compressed_) KeepPlain(&batches);
   const size_t piece_bytes = gathering->piece_bytes;
-  const size_t cut_bytes = gathering->cut_bytes;
-  const bool in_pieces = ready->sent > 0 || (piece_bytes > 0 && !batches.empty() &&
-                                             batches.front().stored_bytes().size() > piece_bytes);
+  const size_t cut_bytes =
+      gathering->cut_bytes > 0 ? std::min(gathering->cut_bytes, link_left) : link_left;
+  const auto needs_pieces = [piece_bytes](const RecordBatch& batch) {
+    const bool by_plain = Planted(Plant::kPlainSizeDecidesOnChunks);
+    return piece_bytes > 0 && (by_plain ? batch.size() : batch.stored_bytes().size()) > piece_bytes;
+  };
+  const bool in_pieces = ready->sent > 0 || (!batches.empty() && needs_pieces(batches.front()));
   std::optional<OffsetAndEpoch> end;
   if (in_pieces) end = EndOf(batches.front());
   if (in_pieces && !GatherPiece(partition, ready, gathering)) return false;
   size_t bytes = 0;
+  size_t on_link = 0;
   for (size_t count = 0; count < batches.size(); ++count) {
-    // Records from the disk were read for an earlier request, which the link may have allowed more.
-    if (count > 0 && cut_bytes > 0 && bytes + batches[count].size() > cut_bytes) {
+    // The records may compress less than the follower expects. Those from the disk were also read
+    // for an earlier request, which the link may have allowed more.
+    const size_t stored = batches[count].stored_bytes().size();
+    if (count > 0 && on_link + stored > cut_bytes) {
       batches.erase(batches.begin() + static_cast<ptrdiff_t>(count), batches.end());
       break;
     }
-    bytes += batches[count].size();
+    bytes += Planted(Plant::kBudgetCountsStoredBytes) ? stored : batches[count].size();
+    on_link += stored;
   }
   // The cache returns no more than fits, except for a first batch. Records from the disk were read
   // earlier and may be too large now. They wait for a later answer, unless this one has no records
   // yet.
-  const bool fits = bytes <= gathering->bytes_left || ready->range.has_value();
+  const bool fits = bytes <= room || ready->range.has_value();
   if (!fits && gathering->has_records) return false;
   if (disk_room_ >= DiskRoom::kNone && partition != kMetadataPartition) {
     bytes_without_room_ += in_pieces ? ready->sent : bytes;
   }
   gathering->bytes_left -= std::min(gathering->bytes_left, bytes);
+  gathering->on_link += on_link;
   gathering->has_records = gathering->has_records || !batches.empty();
   if (!batches.empty()) end = EndOf(batches.back());
   NoteSent(&ready->entry, end);
@@ -167,6 +187,7 @@ bool LeaderSession::GatherPiece(PartitionId partition, Ready* ready, Gathering* 
   gathering->piece = BatchPiece{partition, ready->sent, whole.size(), std::string(bytes)};
   gathering->has_records = true;
   gathering->bytes_left -= std::min(gathering->bytes_left, bytes.size());
+  gathering->on_link += bytes.size();
   ready->sent += bytes.size();
   if (ready->sent < whole.size()) return false;
   batches.clear();

@@ -216,7 +216,8 @@ void PeerLinks::SendFetch(const LinkKey& link, FollowerSession& session, FetchBa
   batch.session->standing = GrantsCredit(link.peer);
   const Duration grace = batch.session->standing ? config.fetch_max_wait : Duration::zero();
   const Duration timeout = batch.max_wait + grace + config.request_timeout;
-  batch.max_bytes = std::min({grant.bytes, context_.config.fetch_bytes_max, RoomForFetched()});
+  batch.max_bytes =
+      std::min({grant.plain_bytes, context_.config.fetch_bytes_max, RoomForFetched()});
   batch.accepts_compressed = true;
   batch.session->piece_bytes = grant.bytes;
   batch.session->lane_stride = stride;

@@ -226,6 +226,27 @@ TEST(CompressionTest, TheCompressedFormIsCutIntoPiecesAndADamagedOneIsLoadedAgai
   EXPECT_FALSE(line.cluster.Replica(3, line.kId).quarantine().has_value());
 }
 
+// Returns how long a follower at 60 ms takes for 20 MB in batches of 25 KB.
+Duration TimeOfFarBacklog(bool of_zeros) {
+  CompressedLine line;
+  line.cluster.Kill(3);
+  Prng prng(1);
+  for (int i = 0; i < 800; ++i) line.Append(of_zeros ? Zeros(25'000) : Noise(25'000, prng));
+  line.cluster.LimitLine(3, 12'500'000);
+  line.cluster.SetLatency(Ms(30));
+  line.cluster.Restart(3);
+  const MonoTime began = line.cluster.now();
+  while (line.cluster.Carried(3) == 0) line.cluster.Advance(Ms(1));
+  // A real leader does not answer each request as quickly as its quickest.
+  line.cluster.SetLatency(Ms(33));
+  line.AwaitNodeThree();
+  return line.cluster.now() - began;
+}
+
+TEST(CompressionTest, AFarFollowerGetsZerosNoSlowerThanRandomValues) {
+  EXPECT_LE(TimeOfFarBacklog(/*of_zeros=*/true), TimeOfFarBacklog(/*of_zeros=*/false));
+}
+
 // Returns the bytes that a line of 1 Mbit/s carries for 2 MB of random values behind 20 MB of
 // zeros.
 uint64_t CarriedAfterZeros() {

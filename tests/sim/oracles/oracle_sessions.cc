@@ -1,5 +1,6 @@
 #include "tests/sim/oracles/oracle_sessions.h"
 
+#include <algorithm>
 #include <set>
 #include <variant>
 
@@ -137,6 +138,38 @@ void SessionOracle::CheckCredit(const Link& link, Session& session,
                   link.follower.value(), " after ", used, " bytes, with a credit of ", credit);
 }
 
+// The partition that fills a budget may exceed it, so the largest one is left out. If the follower
+// expects compressed batches, only one batch may exceed the budget of its link.
+void SessionOracle::CheckBudgets(const Link& link, const shard::FetchBatch& request,
+                                 const shard::FetchAnswer& answer) {
+  const auto check = [&](const char* kind, size_t budget, bool by_batch, const auto& size_of) {
+    size_t total = answer.piece.has_value() ? answer.piece->bytes.size() : 0;
+    size_t largest = total;
+    for (const shard::FetchAnswerEntry& entry : answer.entries) {
+      size_t bytes = 0;
+      for (const RecordBatch& batch : entry.batches) {
+        bytes += size_of(batch);
+        largest = std::max(largest, by_batch ? size_of(batch) : bytes);
+      }
+      total += bytes;
+    }
+    if (total - largest <= budget) return;
+    failure_.Report("budget", "node ", link.leader.value(), " sends node ", link.follower.value(),
+                    " ", total, kind, " bytes, with a budget of ", budget);
+  };
+  const size_t piece_bytes = request.session->piece_bytes;
+  check(" plain", request.max_bytes, /*by_batch=*/false,
+        [](const RecordBatch& batch) { return batch.size(); });
+  if (piece_bytes == 0) return;
+  check(" stored", piece_bytes, /*by_batch=*/request.max_bytes > piece_bytes,
+        [](const RecordBatch& one) { return one.stored_bytes().size(); });
+  // Small ranges may have taken half of the budget.
+  if (answer.piece.has_value() && answer.piece->position == 0 &&
+      answer.piece->size <= piece_bytes / 2) {
+    failure_.Report("budget", "node ", link.leader.value(), " cuts a batch that fits into chunks");
+  }
+}
+
 void SessionOracle::OnAnswerLeaves(const shard::LaneRequest& request,
                                    const shard::LaneResponse& response) {
   const auto* answer = std::get_if<shard::FetchAnswer>(&response.body);
@@ -158,6 +191,7 @@ void SessionOracle::OnAnswerLeaves(const shard::LaneRequest& request,
   if (found->second.leader != response.responder.key) return;
   CheckLeader(link, found->second, *answer);
   CheckCredit(link, found->second, std::get<shard::FetchBatch>(request.body), *answer);
+  CheckBudgets(link, std::get<shard::FetchBatch>(request.body), *answer);
 }
 
 // Without its own offer, the leader may have an older start and serve the replica from its log.

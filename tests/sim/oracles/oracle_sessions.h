@@ -18,7 +18,7 @@
 // replaced at that moment, which is rare. So the oracle checks the proof itself.
 //
 // A leader must stay within the credit of a standing Fetch, and a follower may continue only where
-// an entry has ended.
+// an entry has ended. A response must stay within the budgets of its request.
 //
 // Thread: the simulator's only one.
 
@@ -103,6 +103,8 @@ class SessionOracle : public NetworkObserver {
   void CheckOneSession(const Link& link, PartitionId partition);
   void CheckCredit(const Link& link, Session& session, const shard::FetchBatch& request,
                    const shard::FetchAnswer& answer);
+  void CheckBudgets(const Link& link, const shard::FetchBatch& request,
+                    const shard::FetchAnswer& answer);
 
   Failure& failure_;
   Statistics& statistics_;

@@ -1340,7 +1340,8 @@ type FetchRequest_Session struct {
 	// of clocks that agree. A value outside [0, 2^62) counts as absent.
 	WallTimeMs *int64 `protobuf:"varint,6,opt,name=wall_time_ms,json=wallTimeMs,proto3,oneof" json:"wall_time_ms,omitempty"`
 	// The most bytes of records that the network link to the sender carries in time. A larger batch
-	// comes in pieces of this size (FetchResponse.piece). Zero asks for whole batches.
+	// comes in pieces of this size (FetchResponse.piece). Zero asks for whole batches. With
+	// `accepts_compressed`, this also limits the compressed bytes of a response, and the credit.
 	PieceBytes uint64 `protobuf:"varint,7,opt,name=piece_bytes,json=pieceBytes,proto3" json:"piece_bytes,omitempty"`
 	// Read in the request that opens the session. If this is a positive multiple of the receiver's
 	// `shard_count`, the session carries the lane of the envelope and every `lane_stride`-th lane
