@@ -40,8 +40,8 @@ StallWords WordsOfStall(shard::Stall stall) {
 }
 
 // Takes `restored_offsets` back where the policy leaves it no effect. Returns the error for a
-// reader that was ahead of the backup. The catalog can tell that even after retention has deleted
-// the image.
+// reader that was ahead of the backup, under any policy, because it would skip new records. The
+// catalog can tell that even after retention has deleted the image.
 std::optional<CallError> ApplyRestore(const ClientParts& parts, TailStart* start) {
   if (!start->restored_offsets) return std::nullopt;
   const auto topic = parts.catalog.FindTopic(start->partition.topic);
@@ -51,7 +51,6 @@ std::optional<CallError> ApplyRestore(const ClientParts& parts, TailStart* start
                               start->from == TailStart::From::kToken;
   if (topic->policy.kind == CleanupPolicy::Kind::kCompact || may_have_bytes) {
     start->restored_offsets = false;
-    return std::nullopt;
   }
   const controller::PartitionView& partition = topic->partitions[start->partition.index];
   const OffsetAndEpoch origin = partition.origin.value_or(OffsetAndEpoch());

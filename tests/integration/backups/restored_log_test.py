@@ -3,6 +3,10 @@
 usage: restored_log_test.py QUORUMD QUORUMCTL
 """
 
+import json
+import re
+import shlex
+
 import case_report
 import generated_stubs
 import grpc
@@ -70,6 +74,30 @@ class RestoredLogTest(QuorumctlCase):
 
             with self.assertRaisesRegex(grpc.RpcError, "restored from a backup that lacks"):
                 self.call(node, "Read", **after(old[24]), topic_id=topic_id)
+
+    def test_a_group_on_keys_that_was_ahead_of_the_backup_skips_no_change(self):
+        def put(name, count):
+            for number in range(count):
+                self.ctl(f"put cfg {name}{number} {name}{number}")
+
+        consume = "consume cfg --group=audit --create --until-end -o raw -- cat"
+        self.ctl("topic create cfg --keys --partitions=1 --config=history.ms=1d")
+        put("saved", 2)
+        self.ctl("backup cfg --to=cfg")
+        put("lost", 8)
+        self.ctl(consume)
+        restored = json.loads(self.ctl("restore cfg --from=cfg --replace -o json").stdout)
+        put("new", 20)
+        position = json.loads(self.ctl("get audit:0 cfg -o raw").stdout)
+        position["topicId"] = restored["topicId"]
+        self.ctl("put audit:0 cfg", stdin=json.dumps(position, separators=(",", ":")))
+
+        refused = self.ctl(consume, None)
+        self.assertEqual(refused.stdout, "")
+        self.assertIn("restored from a backup that lacks", refused.stderr)
+        advice = shlex.split(re.search(r"quorumctl (put .*)", refused.stderr)[1])
+        self.ctl(" ".join(advice))
+        self.assertEqual(self.ctl(consume).stdout.split(), [f"new{n}" for n in range(20)])
 
     def test_a_late_retention_frees_the_records_from_before_it(self):
         self.ctl("topic create kept --replicas=2 --config=segment.bytes=100KiB")
