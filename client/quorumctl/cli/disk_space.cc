@@ -63,6 +63,19 @@ double StoredShareOf(const v1::DescribeNodeResponse::Disk& disk) {
   return stored / std::max(stored, static_cast<double>(disk.plain_bytes()));
 }
 
+double FreedBytes(const v1::DescribeNodeResponse& node, const std::vector<PartitionQuorum>& freed) {
+  double compacted = 0;
+  double others = 0;
+  for (const PartitionQuorum& quorum : freed) {
+    if (AssignedNodes(quorum).count(node.node_id()) == 0) continue;
+    (quorum.compacted() ? compacted : others) += ReplicaBytes(quorum);
+  }
+  const double saved =
+      static_cast<double>(node.disk().plain_bytes()) * (1 - StoredShareOf(node.disk()));
+  // Compacted topics are never compressed.
+  return compacted + std::max(others - saved, 0.0);
+}
+
 double ReplicaBytes(const PartitionQuorum& quorum) {
   return static_cast<double>(quorum.log_bytes()) + static_cast<double>(quorum.image().size());
 }
@@ -160,23 +173,16 @@ std::optional<ExitCode> RefuseLackOfSpace(const std::string& what,
     if (!node.draining()) space[node.node_id()] = Space();
   }
   std::map<int32_t, double> stored_shares;
-  // Compacted topics are never compressed.
-  const auto share = [&stored_shares](int32_t node, bool compacted) {
-    return compacted || stored_shares.count(node) == 0 ? 1 : stored_shares.at(node);
-  };
   for (const v1::DescribeNodeResponse& report : ReportsOfNodes(cluster.value(), session)) {
     stored_shares[report.node_id()] = StoredShareOf(report.disk());
-    if (space.count(report.node_id()) > 0) space[report.node_id()] = SpaceOf(report.disk());
-  }
-  for (const PartitionQuorum& quorum : freed) {
-    for (const int32_t node : AssignedNodes(quorum)) {
-      if (space.count(node) > 0)
-        space[node].bytes += ReplicaBytes(quorum) * share(node, quorum.compacted());
-    }
+    if (space.count(report.node_id()) == 0) continue;
+    space[report.node_id()] = SpaceOf(report.disk());
+    space[report.node_id()].bytes += FreedBytes(report, freed);
   }
   std::vector<NewReplicas> stored = replicas;
   for (NewReplicas& one : stored) {
-    if (one.from.has_value()) one.bytes *= share(*one.from, one.compacted);
+    if (one.compacted || !one.from.has_value() || stored_shares.count(*one.from) == 0) continue;
+    one.bytes *= stored_shares.at(*one.from);
   }
   const std::string why = FindLackOfSpace(space, stored);
   if (why.empty()) return std::nullopt;

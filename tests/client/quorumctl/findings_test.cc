@@ -268,6 +268,24 @@ TEST_F(FindingsTest, OnlyCompressionLowersTheStoredShareOfADisk) {
   EXPECT_EQ(StoredShareOf(Disk(3)), 1) << "records that are not flushed yet";
 }
 
+TEST_F(FindingsTest, ACompressedTopicBesideACompactedOneFreesOnlyWhatItStores) {
+  Report node;
+  node.set_node_id(3);
+  node.mutable_disk()->set_plain_bytes(140 * kGiB);
+  node.mutable_disk()->set_live_bytes(100 * kGiB);
+  PartitionQuorum topic;
+  topic.set_log_bytes(50 * kGiB);
+  EXPECT_EQ(FreedBytes(node, {topic}), 0) << "the node has no replica";
+  topic.add_target_replicas()->set_node_id(3);
+  const auto gibibytes = [&] { return FreedBytes(node, {topic}) / static_cast<double>(kGiB); };
+  EXPECT_NEAR(gibibytes(), 10, 0.1);
+  topic.set_compacted(true);
+  EXPECT_EQ(gibibytes(), 50);
+  topic.set_compacted(false);
+  node.mutable_disk()->clear_plain_bytes();
+  EXPECT_EQ(gibibytes(), 50) << "an older node";
+}
+
 TEST_F(FindingsTest, CompactionIsNotAdvisedForAnEmptyDiskThatIsTooSmall) {
   Disk(3).set_room(Report::ROOM_NONE);
   Disk(3).set_uncompacted_bytes(2000);
