@@ -393,8 +393,35 @@ flag files:
   quotes, several flags in a line, and \ at the end of a line. Variables and ~ are not expanded.
   A file may have 1 MiB, 10,000 flags, and 64 KiB per line.
 
-flags ('-' and '_' are the same in a name; quorumd VERB --help shows only those of that verb):
 )";
+
+constexpr char kDump[] = R"(quorumd dump: prints what the data directory of a stopped node holds.
+
+usage: quorumd dump (node | quorum-state | log) --data-dir=DIR [--partition=TOPICID:INDEX]
+       quorumd dump backup --data-dir=DIR [--topic=NAME]... --to=DIR
+
+examples:
+  quorumd dump quorum-state --data-dir=d1
+  quorumd dump log --partition=2:0 --records --data-dir=d1
+  quorumd dump backup --data-dir=d1 --to=rescued
+
+subjects:
+  node          the ids of the cluster, the node and the directory, and the format level.
+  quorum-state  a line for each replica, with its topic id, epoch, leader and vote.
+  log           a line for each batch of one partition. A warning on standard error says if
+                --max-batches cuts the log short, or if its snapshot is left out.
+  backup        prints no records, but saves the node's replicas for quorumctl restore. Write it
+                outside the data directory.
+
+The command changes nothing, so it also reads a read-only mount, and a directory that fails to
+start. If the directory is corrupt or a backup is incomplete, the command prints or saves what is
+readable, and exits with 4. quorumd --help lists the other exit codes.
+
+)";
+
+constexpr char kFlagsHeading[] =
+    "flags ('-' and '_' are the same in a name; quorumd VERB --help shows only those of that "
+    "verb):\n";
 
 }  // namespace
 
@@ -484,7 +511,7 @@ std::vector<Flag> AllFlags(Flags* flags) {
 }
 
 std::string HelpText(const std::string& verb) {
-  std::string text = kVerbs;
+  std::string text = absl::StrCat(verb == "dump" ? kDump : kVerbs, kFlagsHeading);
   Flags defaults;
   for (const Flag& flag : AllFlags(&defaults)) {
     if (!HasWord(kAllVerbs, verb) || HasWord(flag.verbs, verb)) text += HelpOf(flag);

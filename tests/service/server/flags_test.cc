@@ -345,6 +345,7 @@ TEST_F(FlagsTest, DumpOfALogNeedsAPartition) {
 }
 
 TEST_F(FlagsTest, HelpNamesEachFlagWithItsDefault) {
+  EXPECT_TRUE(absl::StrContains(HelpText("dump"), "\n  quorum-state  a line for each replica"));
   const std::string help = HelpText();
   EXPECT_TRUE(absl::StrContains(help, "--election-timeout-ms (int64, default 1000)")) << help;
   EXPECT_TRUE(absl::StrContains(help, "Range [20, 600000]."));
