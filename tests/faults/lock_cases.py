@@ -172,6 +172,11 @@ def old_nodes_lock_with_0_7_0(scene: Scene) -> None:
     _through_versions(scene, "0.7.0")
 
 
+@case(together=True, only_by_name=True)
+def old_nodes_lock_with_0_8_0(scene: Scene) -> None:
+    _through_versions(scene, "0.8.0")
+
+
 @case()
 def lock_cancelled(scene: Scene) -> None:
     """The attempt reaches the node after its caller has given up."""
