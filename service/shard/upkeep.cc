@@ -63,6 +63,7 @@ void Router::OnPolicy(const PolicyCall& call) {
   const bool sooner = call.policy.compaction_lag_ms.value_or(INT64_MAX) <
                       hosted->policy.compaction_lag_ms.value_or(INT64_MAX);
   SetPolicy(*hosted, call.policy, sooner);
+  hosted->knows_policy = call.is_known;
   hosted->fold_below = call.fold_below;
   PlanUpkeep(*hosted);
 }

@@ -23,8 +23,9 @@ bool ShardSettings::TellPolicy(PartitionId id) {
   if (topic == nullptr && local->second == ReplicaLifecycle::kDeleting) return true;
   // The last settings of a topic that the catalog no longer has are unknown, so it keeps
   // everything.
-  const CleanupPolicy policy = topic == nullptr ? CleanupPolicy() : topic->policy;
-  return local->second == ReplicaLifecycle::kOpen && loop_.Post(id, shard::PolicyCall{id, policy});
+  shard::PolicyCall call{id, topic == nullptr ? CleanupPolicy() : topic->policy};
+  call.is_known = topic != nullptr;
+  return local->second == ReplicaLifecycle::kOpen && loop_.Post(id, call);
 }
 
 // A leader compacts by itself only after a segment of records, and after as many bytes as the image

@@ -470,6 +470,9 @@ struct PolicyCall {
   // For `compact`: the leader folds even a short log if its image ends below this offset. The
   // catalog asks for that when most of its records are dead.
   Offset fold_below = {};
+  // False while the catalog lacks the topic, as during its rebuild. `policy` then only keeps all
+  // records, and the topic may be a compacted one.
+  bool is_known = true;
 };
 
 // Asks the leader of a compacted partition to compact the records below an offset, even if the log

@@ -80,6 +80,17 @@ TEST(CompressionTest, ACompactedTopicStaysPlain) {
   EXPECT_FALSE(leader.Compresses(Zeros(5'000)));
 }
 
+TEST(CompressionTest, ATopicStaysPlainWhileTheCatalogLacksIt) {
+  CompressingLeader leader;
+  PolicyCall call;
+  call.partition = Id(10);
+  for (const bool is_known : {false, true}) {
+    call.is_known = is_known;
+    leader.Call(call);
+    EXPECT_EQ(leader.Compresses(Zeros(5'000)), is_known);
+  }
+}
+
 TEST(CompressionTest, AFetchGetsTheCompressedFormOnlyIfItAsks) {
   for (const size_t cache_bytes : {size_t{0}, size_t{1} << 20}) {
     ShardConfig config = ShardHarness::OneLane();
