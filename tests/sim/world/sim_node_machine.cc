@@ -149,6 +149,8 @@ void SimNode::CheckCredit(Lane lane) {
     const raft::Replica& replica = *Find(partition);
     const raft::LogShape& log = replica.log();
     if (replica.role() != raft::RoleKind::kFollower || log.durable_end() == log.end()) continue;
+    // A quarantined replica no longer learns of fsyncs.
+    if (replica.quarantine().has_value()) continue;
     const auto& replicas = world_.oracle.partitions().at(partition).replicas;
     if (replicas.count(key_) == 0) continue;
     const ReplicaLog& written = replicas.at(key_).submitted;

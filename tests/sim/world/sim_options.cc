@@ -466,7 +466,7 @@ void DrawBounds(Prng& prng, SimOptions* options) {
 
 void DrawCompression(Prng prng, SimOptions* options) {
   const uint64_t seed = options->seed;
-  // No pinned seed has these remainders, and the lowest seeds find rare planted bugs.
+  // The lowest seeds find rare planted bugs, so they stay as they are.
   if (seed % kFirstMemberSeed > 1'000 &&
       (seed % 10 == 1 || seed % 10 == 7 || seed % 20 == 0 || seed % 20 == 4)) {
     options->compressed_bytes_min = prng.Chance(700'000) ? 1 : 200;
