@@ -22,7 +22,9 @@ void FileWatch::Round(MonoTime now) {
   if (now < all_due_) return;
   lost_blobs_.Set(store_.LostFiles());
   store_.FindLostImages([this](const auto& images) { OnLostImages(images); });
+  const uint64_t plain_bytes = shards_.census().plain_bytes;
   disk_use_.Set(store_.MeasureUse());
+  plain_bytes_.Set(plain_bytes);
   backlog_.Set(store_.MeasureBacklog());
   const auto files = static_cast<int64_t>(store_.CountBlobFiles());
   all_due_ = now + std::max(kFilesPeriodMin, kFilesPeriodPerFile * files);

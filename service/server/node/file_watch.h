@@ -11,12 +11,14 @@
 
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "service/base/time.h"
 #include "service/server/health/partition_facts.h"
+#include "service/server/node/shard_pool.h"
 #include "service/shard/api/shard_api.h"
 #include "storage/rocksdb/rocks_store.h"
 
@@ -24,8 +26,7 @@ namespace quorum::server {
 
 class FileWatch {
  public:
-  FileWatch(storage::RocksStore* store, shard::ShardDirectory* shards)
-      : store_(*store), shards_(*shards) {}
+  FileWatch(storage::RocksStore* store, ShardPool* shards) : store_(*store), shards_(*shards) {}
 
   // Does what is due.
   void Round(MonoTime now);
@@ -35,19 +36,22 @@ class FileWatch {
   // The lost files that held only the records of some replicas.
   std::vector<std::string> lost_records() const;
   storage::DiskUse disk_use() const { return disk_use_.Get(); }
+  // Taken with disk_use(), because newer records would look as if compression had saved them.
+  uint64_t plain_bytes() const { return plain_bytes_.Get(); }
   storage::EngineBacklog backlog() const { return backlog_.Get(); }
 
  private:
   void OnLostImages(const std::vector<storage::LostImage>& images);
 
   storage::RocksStore& store_;
-  shard::ShardDirectory& shards_;
+  ShardPool& shards_;
   MonoTime vital_due_;
   MonoTime all_due_;
   Board<std::vector<std::string>> lost_vital_;
   Board<std::vector<std::string>> lost_blobs_;
   Board<std::vector<std::string>> lost_images_;
   Board<storage::DiskUse> disk_use_;
+  Board<uint64_t> plain_bytes_{};
   Board<storage::EngineBacklog> backlog_;
 };
 

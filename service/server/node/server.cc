@@ -487,7 +487,7 @@ NodeStats Server::Node::Stats() const {
   stats.lost_snapshots = LostSnapshots();
   const Census census = shards->census();
   stats.uncompacted_bytes = census.uncompacted;
-  stats.plain_bytes = census.plain_bytes;
+  stats.plain_bytes = files->plain_bytes();
   for (const PartitionId id : census.full_producer_tables) {
     stats.full_producer_tables.emplace_back(TopicName(controller->view(), id.topic), id.index);
   }
