@@ -129,8 +129,10 @@ bool LeaderSession::Gather(PartitionId partition, Ready* ready, const ReadCache&
   }
   if (!accepts_compressed_) KeepPlain(&batches);
   const size_t piece_bytes = gathering->piece_bytes;
-  const size_t cut_bytes =
-      gathering->cut_bytes > 0 ? std::min(gathering->cut_bytes, link_left) : link_left;
+  size_t cut_bytes = gathering->cut_bytes > 0 ? gathering->cut_bytes : LinkBytesMax();
+  // Records from the disk rather wait for a later answer, or they would be read again.
+  if (ready->range.has_value() || !gathering->has_records)
+    cut_bytes = std::min(cut_bytes, link_left);
   const auto needs_pieces = [piece_bytes](const RecordBatch& batch) {
     const bool by_plain = Planted(Plant::kPlainSizeDecidesOnChunks);
     return piece_bytes > 0 && (by_plain ? batch.size() : batch.stored_bytes().size()) > piece_bytes;
@@ -155,7 +157,7 @@ bool LeaderSession::Gather(PartitionId partition, Ready* ready, const ReadCache&
   // The cache returns no more than fits, except for a first batch. Records from the disk were read
   // earlier and may be too large now. They wait for a later answer, unless this one has no records
   // yet.
-  const bool fits = bytes <= room || ready->range.has_value();
+  const bool fits = (bytes <= room && on_link <= link_left) || ready->range.has_value();
   if (!fits && gathering->has_records) return false;
   if (disk_room_ >= DiskRoom::kNone && partition != kMetadataPartition) {
     bytes_without_room_ += in_pieces ? ready->sent : bytes;
