@@ -47,8 +47,9 @@ struct NewReplicas {
 Space SpaceOf(const v1::DescribeNodeResponse::Disk& disk);
 // The part of its replicas' plain bytes that the node stores; at most 1.
 double StoredShareOf(const v1::DescribeNodeResponse::Disk& disk);
-// What the node gains if these partitions are deleted, at most 64 MiB too much. It does not report
-// which of its logs are compressed, so all that compression saves there counts against these.
+// What the node gains if these partitions are deleted. It does not report which of its logs are
+// compressed, so all that compression saves there counts against these. Up to 64 MiB, and the
+// records of the last seconds, count as plain.
 double FreedBytes(const v1::DescribeNodeResponse& node, const std::vector<PartitionQuorum>& freed);
 // The plain size of one replica, and the nodes that are assigned one.
 double ReplicaBytes(const PartitionQuorum& quorum);

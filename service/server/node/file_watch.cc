@@ -22,10 +22,12 @@ void FileWatch::Round(MonoTime now) {
   if (now < all_due_) return;
   lost_blobs_.Set(store_.LostFiles());
   store_.FindLostImages([this](const auto& images) { OnLostImages(images); });
-  const uint64_t plain_bytes = shards_.census().plain_bytes;
+  const Census census = shards_.census();
   disk_use_.Set(store_.MeasureUse());
-  plain_bytes_.Set(plain_bytes);
+  plain_bytes_.Set(census.plain_bytes);
   backlog_.Set(store_.MeasureBacklog());
+  // Just after a start, a shard may not have counted its replicas yet.
+  if (census.as_of == MonoTime()) return;
   const auto files = static_cast<int64_t>(store_.CountBlobFiles());
   all_due_ = now + std::max(kFilesPeriodMin, kFilesPeriodPerFile * files);
 }
