@@ -36,12 +36,12 @@ UNDONE_KEYS = 6400
 class Player:
     cluster: Quorum
     # One of --libraries, or "stub" for unary calls from Go.
-    library: str
+    client: str
     process: Process
 
     def order(self, load: Load, warmup: float, seconds: float) -> None:
         self.process.say(json.dumps(asdict(load) | {
-            "client": "append" if self.library == "stub" else "go-producer",
+            "client": "append" if self.client == "stub" else "go-producer",
             "topic": f"t{load.partitions}", "warmup": warmup, "length": seconds}))
 
     def load(self, load: Load, warmup: float, seconds: float) -> Run:
@@ -130,17 +130,17 @@ class Bench:
             for player in players:
                 for count in {load.partitions for load in loads}:
                     player.load(Load(outstanding=count, partitions=count), 0, 0.05)
-                if player.library == "java":
+                if player.client == "java":
                     self.warm_java(player, loads)
             for name, case in cases.items():
                 stubs = [self.player(one, "stub", one.address(1))
                          for one in clusters if case.load.rate]
                 for player in self.session.turns(players + stubs):
-                    with self.session.attempt(f"{name}, {player.cluster.name}, {player.library}"):
-                        warmup, seconds = _warmup(case, player.library), self.options.seconds
-                        if case.load == DEEP and player.library == "python":
+                    with self.session.attempt(f"{name}, {player.cluster.name}, {player.client}"):
+                        warmup, seconds = _warmup(case, player.client), self.options.seconds
+                        if case.load == DEEP and player.client == "python":
                             seconds = max(seconds, PYTHON_DEEP_SECONDS)
-                        self.note(name, player.cluster, player.library,
+                        self.note(name, player.cluster, player.client,
                                   player.load(case.load, warmup, seconds))
 
     def burst(self) -> None:
@@ -160,9 +160,9 @@ class Bench:
                     player.order(Load(), 0, 1)
                     player.order(BURST, 0, 0.5)
                 for player in players:
-                    with self.session.attempt(f"burst, {player.cluster.name}, {player.library}"):
+                    with self.session.attempt(f"burst, {player.cluster.name}, {player.client}"):
                         player.cluster.follow(player.process)
-                        self.note("burst", player.cluster, player.library,
+                        self.note("burst", player.cluster, player.client,
                                   player.cluster.follow(player.process))
 
     def undo(self) -> None:
