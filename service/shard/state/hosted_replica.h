@@ -97,7 +97,7 @@ struct HostedReplica {
   std::optional<ElectionState> refill_with;
   // From the last PolicyCall. A CompactCall raises the second.
   CleanupPolicy policy;
-  // False from a start of the process until the first PolicyCall.
+  // False from a start until the first PolicyCall, and while the catalog lacks the topic.
   bool knows_policy = false;
   Offset fold_below;
   // From the last PlanCall.

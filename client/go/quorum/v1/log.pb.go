@@ -928,7 +928,8 @@ type TailRequest struct {
 	// `reset`, tokens or `snapshot_end`. Below the first restored record, it begins with the `reset`.
 	// A `last_epoch` that does not fit the restored records gives RECORDS_LOST, as for a reader that
 	// was ahead of the backup. Its metadata `restored_end` is the offset after those records.
-	// From version 0.9.0 on, a reader of a compacted topic that was ahead gets this error too.
+	// From version 0.9.0 on, a reader of a compacted topic that was ahead gets this error too, which
+	// is the field's only effect on such a topic.
 	RestoredOffsets bool `protobuf:"varint,22,opt,name=restored_offsets,json=restoredOffsets,proto3" json:"restored_offsets,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
