@@ -11,6 +11,7 @@ from pathlib import Path
 import options
 import results
 import writers
+from cases import CASES
 from clusters import Cluster, Kafka, KafkaTuning, Load, Peer, Place
 from processes import Failure, cpu_seconds
 from session import Session
@@ -44,6 +45,11 @@ class OptionsTest(FolderTest):
                                   (["--save"], ["--save", "--runs=keys"], ["--runs=keys"]))
         self.assertEqual(vars(whole) | {"runs": ["keys"]}, vars(again))
         self.assertEqual(("large" in again.cases, "large" in other.cases), (False, True))
+
+    def test_save_gives_each_of_its_runs_a_case(self):
+        parsed = options.parse(["--save"])
+        self.assertEqual([run for run in parsed.runs
+                          if run in CASES and set(CASES[run]).isdisjoint(parsed.cases)], [])
 
     def test_save_takes_three_rounds_and_no_fewer(self):
         self.assertEqual((options.parse([]).rounds, options.parse(["--save"]).rounds), (1, 3))

@@ -13,7 +13,7 @@ RUNS = {"writers": (), "kills": (), "many": (), "producers": ("near-deep", "far-
         "far": ("hot", "open", "traffic"), "keys": ("calls",), "leases": ("locks", "import"),
         "consumers": ("takeover", "backlog"), "locks": ("turns",), "goodput": ("fast-disks",),
         "streams": ("events", "random", "event-bytes", "one-backlog", "wide-backlog"),
-        "tenants": ()}
+        "tenants": ("control-plane",)}
 # Kafka's producer batches concurrent records. The other peers get a request for each.
 UNBATCHED, BATCHED = ("etcd", "nats"), ("kafka", Kafka.NO_FSYNC)
 ETCD, KAFKA, ALL = ("etcd",), ("kafka",), UNBATCHED + BATCHED
