@@ -144,6 +144,11 @@ final class Client {
     try (var producer = new KafkaProducer<>(configure(words, 3), bytes, bytes)) {
       for (int i = 0; i < Integer.parseInt(words[1]); i++) {
         sent.add(producer.send(nextRecord(i / 100 % partitions)));
+        // A new leader may refuse a partition's first batch and accept the second. The first then
+        // stays out of order until it expires. So nothing follows it before it has committed.
+        if (i % 100 == 0 && i / 100 < partitions) {
+          sent.get(i).get();
+        }
       }
     }
     for (Future<RecordMetadata> one : sent) {
