@@ -52,7 +52,7 @@ class RocksDatabase : public Database {
                                           const FatalHandler& fatal,
                                           std::unique_ptr<RocksDatabase>* database);
   // Opens an existing one for reading and writing. On return, the content of the WAL is in synced
-  // tables.
+  // tables, and the blob files that an earlier process has left unfinished are deleted.
   static std::optional<FatalError> Open(const std::string& path, const RocksTuning& tuning,
                                         const FatalHandler& fatal,
                                         std::unique_ptr<RocksDatabase>* database);

@@ -108,6 +108,29 @@ TEST_F(ErasureTest, WhatWasDeletedBeforeARestartIsErasedAfterIt) {
   ExpectNeighbours();
 }
 
+// A kill during a flush or a compaction leaves such a file, whose number the manifest has not seen.
+TEST_F(ErasureTest, AStartDeletesTheBlobFilesThatWereNotFinished) {
+  const std::string secret = AppendSecret();
+  Restart();
+  store_.reset();
+  const std::string whole = ReadFile(NewestFile(directory_, ".blob"));
+  const std::string cut = whole.substr(0, whole.size() - 1);
+  ASSERT_NE(cut.find(secret), std::string::npos);
+  const std::string path = DatabasePath(directory_);
+  WriteFile(path + "/000998.blob", "");
+  WriteFile(path + "/000999.blob", cut);
+
+  Restart();
+  EXPECT_FALSE(FileExists(path + "/000998.blob"));
+  EXPECT_FALSE(FileExists(path + "/000999.blob"));
+  // Otherwise the start could delete a file that a compaction has just begun.
+  EXPECT_GT(NewestFile(directory_, ".log"), path + "/000999");
+  SetRule();
+  Trim();
+  ExpectErased(secret);
+  ExpectNeighbours();
+}
+
 TEST_F(ErasureTest, ADeletedImageLeavesTheTables) {
   const std::string secret = "the bytes of a small image";
   const ImageId image{ImageKind::kFold, Offset(5), secret.size(), DigestOf(secret)};
