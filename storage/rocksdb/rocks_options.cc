@@ -16,6 +16,7 @@
 #include "storage/layout/image.h"
 #include "storage/layout/store_error.h"
 #include "storage/rocksdb/background_pace.h"
+#include "storage/rocksdb/unfinished_blobs.h"
 
 namespace quorum::storage {
 namespace {
@@ -128,6 +129,7 @@ rocksdb::DBOptions MakeDatabaseOptions(const RocksTuning& tuning, const FatalHan
   options.reuse_manifest_on_open = false;
   options.info_log = std::make_shared<GlogLogger>();
   options.listeners.push_back(std::make_shared<FatalListener>(fatal));
+  options.listeners.push_back(NewAbandonedBlobDeleter(tuning.env));
 
   // Only an incomplete last record may be dropped; with damage before it the database does not
   // open. WAL files are not recycled, because old records would follow the new ones.

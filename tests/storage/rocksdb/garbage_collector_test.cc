@@ -28,13 +28,13 @@ namespace fs = std::filesystem;
 constexpr uint64_t kMiB = uint64_t{1} << 20;
 constexpr size_t kValueSize = 100'000;
 
-uint64_t SizeOf(const std::string& directory) {
+uint64_t SizeOf(const std::string& directory, const std::string& suffix = "") {
   uint64_t size = 0;
   std::error_code gone;
   for (const auto& entry : fs::recursive_directory_iterator(DatabasePath(directory))) {
     // The database may remove the file meanwhile.
     const uint64_t bytes = entry.is_regular_file(gone) ? entry.file_size(gone) : 0;
-    if (!gone) size += bytes;
+    if (!gone && absl::EndsWith(entry.path().string(), suffix)) size += bytes;
   }
   return size;
 }
@@ -252,6 +252,10 @@ TEST_F(GarbageCollectorTest, AFlippedBitInASmallBatchIsHealedWithoutARestart) {
   Append(kOtherPartition, 0, 1);
   EXPECT_TRUE(Read(kOtherPartition, 0, 1).ok());
   EXPECT_TRUE(ShrinksBelow(kMiB / 2)) << SizeOf(directory_);
+  EXPECT_TRUE(AwaitTrue([this] {
+    const auto use = store_->MeasureUse();
+    return SizeOf(directory_, ".blob") == use.blobs_live + use.blobs_garbage;
+  })) << "the failed move has left its file";
   store_.reset();
   EXPECT_FALSE(
       VerifyDirectory(directory_, RocksEngine(), DumpFormat::kText, [](const std::string&) {}));
