@@ -1,5 +1,5 @@
-// Deletes the blob files that an interrupted or failed flush or compaction has left. RocksDB keeps
-// each blob file without a footer permanently, so it would take space and hold erased values.
+// Deletes the blob files that a crash or a failed compaction has left. They have no footer, and
+// RocksDB keeps such files permanently, so they would take space and hold erased values.
 //
 // Thread: any.
 
