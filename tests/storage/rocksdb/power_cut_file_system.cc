@@ -140,7 +140,9 @@ PowerCutFileSystem::Names& PowerCutFileSystem::ChangeNames(const std::string& pa
 }
 
 PowerCutFileSystem::File& PowerCutFileSystem::FileAt(const std::string& path) {
-  return files_[directories_.at(FolderOf(path)).back().at(FileNameOf(path))];
+  const Names& names = directories_.at(FolderOf(path)).back();
+  const auto named = names.find(FileNameOf(path));
+  return files_[named != names.end() ? named->second : unlinked_.at(path)];
 }
 
 void PowerCutFileSystem::Adopt(const std::string& directory, bool killed) {
@@ -231,7 +233,9 @@ void PowerCutFileSystem::CountWrite(const std::string& path, absl::string_view b
   MutexLock lock(&mutex_);
   File& file = FileAt(path);
   file.written.append(bytes.data(), bytes.size());
-  file.size = fs::file_size(path);
+  std::error_code unlinked;
+  const size_t size = fs::file_size(path, unlinked);
+  file.size = unlinked ? std::max(file.size, file.written.size()) : size;
   file.write_ends.push_back(file.written.size());
 }
 
@@ -303,7 +307,9 @@ rocksdb::IOStatus PowerCutFileSystem::DeleteFile(const std::string& path,
                                                  const rocksdb::IOOptions& options,
                                                  rocksdb::IODebugContext* debug) {
   MutexLock lock(&mutex_);
-  ChangeNames(path).erase(FileNameOf(path));
+  if (const auto name = ChangeNames(path).extract(FileNameOf(path))) {
+    unlinked_[Normal(path)] = name.mapped();
+  }
   return target()->DeleteFile(path, options, debug);
 }
 

@@ -101,6 +101,8 @@ class PowerCutFileSystem : public rocksdb::FileSystemWrapper {
   std::vector<File> files_ ABSL_GUARDED_BY(mutex_);
   // For each directory its names at the last sync, and after each later change.
   std::map<std::string, std::vector<Names>> directories_ ABSL_GUARDED_BY(mutex_);
+  // The deleted files by their paths, because a file that is still open can be written.
+  Names unlinked_ ABSL_GUARDED_BY(mutex_);
   std::function<void()> observer_;
   std::function<void()> observer_before_;
   std::function<void()> write_observer_;
