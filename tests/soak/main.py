@@ -55,6 +55,7 @@ def parse_options() -> argparse.Namespace:
                 "load are then only reported, so that no verdict depends on the clock")
     choose("--phases-only", action="store_true", help="skip the aging")
     choose("--phase", choices=("dead-data", "burst", "neighbour"), help="run only this phase")
+    add("--no-phases", action="store_true", help="end after the aging")
     add("--seed", type=amount({"": 1}, "1"), default=random.randrange(1, 10**9), metavar="N",
         help="of the neighbour's loads; by default a random one")
     add("--loads", type=amount({"": 1}, "1"), default="16", metavar="N",
@@ -72,6 +73,8 @@ def parse_options() -> argparse.Namespace:
     for name in ("quorumd", "quorumctl"):
         if not os.access(options.programs / name, os.X_OK):
             parser.error(f"{options.programs} has no program {name}")
+    if options.no_phases and (options.phases_only or options.phase):
+        parser.error("--no-phases leaves nothing to run with --phases-only or --phase")
     if options.output and options.output.exists():
         parser.error(f"{options.output} exists already")
     if options.large_store and os.geteuid() != 0:
@@ -83,6 +86,8 @@ def age_and_run_phases(options: argparse.Namespace, programs: Path, output: Path
     length = soak.Length(options.writes or options.duration, in_writes=bool(options.writes))
     passed = options.phases_only or bool(options.phase) or soak.run(
         programs, output, length, options.partitions, options.disk, options.flag)
+    if options.no_phases:
+        return passed
     generated_stubs.make(str(output / "stubs"))
     if options.phase in (None, "dead-data"):
         phases.run(programs, output / "phases", options.flag)

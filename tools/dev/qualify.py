@@ -1,6 +1,6 @@
 """Runs the stages that a release needs beyond .ci/run, on a copy of HEAD, so that edits cannot
 change a run. A pass is kept until the stage's inputs change, so a stopped run resumes. A stage
-that skips a test has not passed. Two stages run at a time, one in each lane of the table. A
+that skips a test has not passed. One stage runs at a time in each lane of the table. A
 further run waits for the lanes, and so adds no load."""
 
 import argparse

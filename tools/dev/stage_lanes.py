@@ -19,7 +19,8 @@ import stages
 from stages import Result, Stage
 
 # The first lock names the tree. The order is the same for all runs, so that none deadlocks.
-_LOCKS = {"timed": ("timed",), "idle": ("idle",), "both": ("timed", "idle")}
+_LOCKS = {"timed": ("timed",), "lax": ("lax",), "idle": ("idle",),
+          "alone": ("timed", "lax", "idle")}
 _IDLE_NICENESS = 19
 _PR_SET_PDEATHSIG = 1
 _FORK = multiprocessing.get_context("fork")
@@ -63,8 +64,8 @@ class Lanes:
         return time.monotonic() - self._began
 
     def run(self, chosen: list[Stage]) -> None:
-        # In its place in the table, a stage of both lanes would keep one waiting for the other.
-        for lanes in (("timed", "idle"), ("both",)):
+        # In its place in the table, a stage that runs alone would keep the lanes waiting.
+        for lanes in (("timed", "lax", "idle"), ("alone",)):
             self._run_lanes({lane: [one for one in chosen if one.lane == lane] for lane in lanes})
 
     def _run_lanes(self, queues: dict[str, list[Stage]]) -> None:

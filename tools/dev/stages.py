@@ -19,7 +19,7 @@ from typing import IO
 
 TABLE = "tools/dev/stages.txt"
 _TIERS = ("test", "gate", "full", "brief", "release", "named")
-_LANES = ("timed", "idle", "both")
+_LANES = ("timed", "lax", "idle", "alone")
 _PRELUDE = ("set -euo pipefail; source tools/dev/common.bash; source tools/dev/stages.bash; "
             "use_bazel; use python; ")
 # As in common.bash.

@@ -285,16 +285,21 @@ class LanesTest(CommitCase):
         pid.unlink()
         return Path("/proc", found)
 
-    def test_each_lane_keeps_its_order_and_a_stage_of_both_runs_last(self):
-        os.mkfifo(self.folder / "pipe")
-        meet = f'timeout {WAIT_SECONDS} dd %s="$NOTES/pipe"; {GOOD}'
-        self.table(("alone full - both", GOOD), ("a release -", meet % "if"), ("b full -", GOOD),
-                   ("x full - idle", meet % "of"), ("y release - idle", GOOD))
+    def test_each_lane_keeps_its_order_and_a_stage_that_runs_alone_is_last(self):
+        # The first stages of the three lanes pass only if they run at the same time.
+        for name in "mx":
+            os.mkfifo(self.folder / name)
+        meet = f'timeout {WAIT_SECONDS} dd %s="$NOTES/%s"; '
+        self.table(("alone full - alone", GOOD),
+                   ("a release -", meet % ("if", "m") + GOOD), ("b full -", GOOD),
+                   ("m full - lax", meet % ("of", "m") + meet % ("of", "x") + GOOD),
+                   ("n full - lax", GOOD),
+                   ("x full - idle", meet % ("if", "x") + GOOD), ("y release - idle", GOOD))
         self.commit()
         code, (*first, last) = self.qualify()
-        self.assertEqual((code, sorted(first, key="xy".__contains__), last),
-                         (0, list("abxy"), "alone"))
-        self.assertRegex(self.output, r"\n10 passed, 0 failed\n"
+        by_lane = sorted(first, key=lambda name: "abmnxy".index(name) // 2)
+        self.assertEqual((code, by_lane, last), (0, list("abmnxy"), "alone"))
+        self.assertRegex(self.output, r"\n14 passed, 0 failed\n"
                                       r"this run took \d+ s, and the highest load was \d+\.\d\n")
 
     def test_a_row_needs_a_lane(self):
@@ -322,8 +327,9 @@ class LanesTest(CommitCase):
         self.assertEqual(Path("/proc/self/autogroup").read_text(), own)
 
     def test_a_further_run_waits_for_the_lane_and_repeats_no_pass(self):
-        for first, second, lane in [("timed", "timed", "timed"), ("idle", "both", "idle"),
-                                    ("both", "idle", "idle"), ("both", "timed", "timed")]:
+        for first, second, lane in [("timed", "timed", "timed"), ("idle", "alone", "idle"),
+                                    ("alone", "idle", "idle"), ("alone", "timed", "timed"),
+                                    ("alone", "lax", "lax")]:
             with self.subTest(first=first, second=second):
                 self.write("file", first + second)
                 self.table((f"a full - {first}", f"{hang('a')}; {GOOD}"),
@@ -341,14 +347,14 @@ class LanesTest(CommitCase):
                 self.assertEqual(self.started(), ["b"])
                 (self.folder / "go").unlink()
 
-    def test_a_stop_ends_both_lanes_and_the_next_run_resumes_after_their_cleanup(self):
+    def test_a_stop_ends_the_lanes_and_the_next_run_resumes_after_their_cleanup(self):
         # A stage fails if it starts before its previous run has cleaned up, which takes a second.
         trap = """trap 'read -t 1 <>"$NOTES/pipe" || rm "$NOTES/%s.busy"' EXIT"""
         os.mkfifo(self.folder / "pipe")
         self.table(("a full -", GOOD), *(
             (f"{name} full - {lane}", f'(set -C; : >"$NOTES/{name}.busy"); {trap % name}; '
                                       f"{hang(name)}; {GOOD}")
-            for name, lane in (("b", "timed"), ("x", "idle"))), ("c full - both", GOOD))
+            for name, lane in (("b", "timed"), ("x", "idle"))), ("c full - alone", GOOD))
         self.commit()
         for kill, number in [(os.killpg, signal.SIGKILL), (os.killpg, signal.SIGHUP),
                              (os.killpg, signal.SIGINT), (os.kill, signal.SIGTERM)]:
