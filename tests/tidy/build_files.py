@@ -10,7 +10,7 @@ import os
 import re
 
 _INCLUDE = re.compile(r'^#include ["<]([^">]+)[">]')
-_MACROS = 'load("//third_party:defs.bzl"'
+_MACROS = 'load("//tools/bazel:defs.bzl"'
 # quorum_cc_test adds it.
 _TEST_MAIN = "//tests/main:main"
 

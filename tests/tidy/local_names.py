@@ -1,6 +1,6 @@
 """Finds file-local names that two sources of one package both declare.
 
-The build joins the sources of a package into a few units (third_party/units.bzl), in which they
+The build joins the sources of a package into a few units (tools/bazel/units.bzl), in which they
 share their anonymous namespaces. A second variable or class of one name would not compile, and a
 second function would silently become an overload.
 """

@@ -199,7 +199,7 @@ class TreeTest(unittest.TestCase):
         self.assertEqual(self.run_tree(files), {("a/d.cc", "unlisted")})
 
     def test_glob_lists_the_files_that_it_matches(self):
-        build = 'load("//third_party:defs.bzl", "quorum_cc_library")\n'
+        build = 'load("//tools/bazel:defs.bzl", "quorum_cc_library")\n'
         build += 'quorum_cc_library(name = "a", srcs = glob(["*.cc"], exclude = ["c*"]))'
         files = {"a/BUILD.bazel": build, "a/b.cc": "", "a/c.cc": ""}
         self.assertEqual(self.run_tree(files), {("a/c.cc", "unlisted")})
@@ -215,7 +215,7 @@ class TreeTest(unittest.TestCase):
 
     def test_included_library_without_a_dependency_is_undeclared(self):
         library = 'quorum_cc_library(name = "{0}", hdrs = ["{0}.h"], deps = [{1}])\n'
-        build = 'load("//third_party:defs.bzl", "quorum_cc_library")\n'
+        build = 'load("//tools/bazel:defs.bzl", "quorum_cc_library")\n'
         files = {"x/a.h": '#pragma once\n#include "x/b.h"\n', "x/b.h": "#pragma once\n"}
         for deps, rules_broken in (("", {("x/a.h", "undeclared")}), ('":b"', set())):
             files["x/BUILD.bazel"] = build + library.format("a", deps) + library.format("b", "")

@@ -146,7 +146,7 @@ clang_tidy_run() {
 }
 
 # The libraries' headers take most of the time, so the subjects are joined as in
-# third_party/units.bzl. A unit that fails is bisected: that gives a finding its true line, and
+# tools/bazel/units.bzl. A unit that fails is bisected: that gives a finding its true line, and
 # separates sources whose local names clash.
 clang_tidy_subjects() {
   local subject file scratch unit output half=$(($# / 2)) code=0

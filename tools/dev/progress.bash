@@ -39,7 +39,7 @@ missing_objects() {
 }
 
 # work_of OBJECT...: prints the work of compiling the object files that exist, and of all of them.
-# A unit of sources (third_party/units.bzl) takes about four times as long as one source.
+# A unit of sources (tools/bazel/units.bzl) takes about four times as long as one source.
 work_of() {
   local object weight finished=0 total=0
   for object in "$@"; do

@@ -74,16 +74,16 @@ def profile(cxx20 = False, precompiled = True, instrumented = True, hot = True):
     deps = {}
     for build in ["default", "release", "asan", "tsan", "alone"]:
         name = profiles.get(build, profiles["default"])
-        header = "//third_party/precompiled:" + name
+        header = "//tools/bazel/precompiled:" + name
         used = precompiled and build != "alone" and (instrumented or build in ["default", "release"])
-        condition = "//conditions:default" if build == "default" else "//third_party:" + build
+        condition = "//conditions:default" if build == "default" else "//tools/bazel:" + build
         copts[condition] = PROFILES[name] + (["-include-pch", "$(execpath %s)" % header] if used else [])
         deps[condition] = [header] if used else []
 
     # Generated sources are never edited.
     for condition in edited_conditions() if instrumented else []:
         name = ("tests" if _in("tests") else "unoptimised") + ("20" if profiles["default"].endswith("20") else "")
-        header = "//third_party/precompiled:" + name
+        header = "//tools/bazel/precompiled:" + name
         copts[condition] = PROFILES[name] + _DEBUG + (["-include-pch", "$(execpath %s)" % header] if precompiled else [])
         deps[condition] = [header] if precompiled else []
     return struct(copts = select(copts), deps = select(deps))

@@ -54,6 +54,6 @@ def joined(name, srcs, testonly = False):
         )
         for index in range(count)
     ]
-    choices = {condition: srcs for condition in [str(Label("//third_party:alone"))] + edited_conditions()}
+    choices = {condition: srcs for condition in [str(Label("//tools/bazel:alone"))] + edited_conditions()}
     choices["//conditions:default"] = units + [path for path in srcs if path not in sources]
     return select(choices)

@@ -1,6 +1,6 @@
 """The macros of this repository. Every C++ and protobuf target uses them.
 
-    load("//third_party:defs.bzl", "quorum_cc_library", "quorum_cc_test")
+    load("//tools/bazel:defs.bzl", "quorum_cc_library", "quorum_cc_test")
 
 They switch on the warnings, treat them as errors, and check the layering: a source may include only headers of targets
 that its own target names in `deps`. They also join the sources of a target into units (units.bzl), and choose its
@@ -12,7 +12,7 @@ load(":profiles.bzl", "LAYERING_FLAGS", "profile")
 load(":units.bzl", "joined")
 
 # This is "" in the workspace of this repository, and "external/quorum" in the workspace of a user.
-_REPOSITORY = Label("//third_party:defs.bzl").workspace_root
+_REPOSITORY = Label("//tools/bazel:defs.bzl").workspace_root
 
 # Users do not get warnings about Quorum's code, and their compiler may not know these flags.
 _WARNINGS = ["-w"] if _REPOSITORY else [

@@ -2,7 +2,7 @@
 
 load("@bazel_tools//tools/build_defs/cc:action_names.bzl", "CPP_COMPILE_ACTION_NAME")
 load("@bazel_tools//tools/cpp:toolchain_utils.bzl", "find_cpp_toolchain")
-load("//third_party:profiles.bzl", "LAYERING_FLAGS")
+load("//tools/bazel:profiles.bzl", "LAYERING_FLAGS")
 
 def _precompiled_header_impl(ctx):
     toolchain = find_cpp_toolchain(ctx)
