@@ -40,8 +40,7 @@ foreach(proto ${PROTOS})
   list(APPEND STUBS ${outputs})
 endforeach()
 
-file(GLOB SOURCES CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc
-  ${CMAKE_CURRENT_SOURCE_DIR}/internal/*.cc)
+file(GLOB SOURCES CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/cpp/*/*.cc)
 set(BASE ${QUORUM_ROOT}/service/base)
 file(GLOB TLS CONFIGURE_DEPENDS ${BASE}/tls/*.cc)
 add_library(quorum_client ${SOURCES} ${TLS} ${BASE}/digest.cc ${BASE}/ids.cc ${BASE}/system_clock.cc

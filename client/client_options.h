@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
+#include "client/cpp/calls/retry_policy.h"
 #include "client/credentials.h"
 #include "client/error.h"
-#include "client/retry_policy.h"
 #include "service/base/time.h"
 
 namespace quorum::v1 {

@@ -34,9 +34,9 @@
 #include <string>
 
 #include "client/consumer.h"
+#include "client/cpp/read/table_fold.h"
 #include "client/error.h"
 #include "client/partition_name.h"
-#include "client/table_fold.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"
 

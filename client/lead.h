@@ -39,10 +39,10 @@
 
 #include "client/append_outcome.h"
 #include "client/client_options.h"
+#include "client/cpp/read/table_fold.h"
 #include "client/error.h"
 #include "client/partition_name.h"
 #include "client/producer.h"
-#include "client/table_fold.h"
 #include "quorum/v1/record.pb.h"
 #include "service/base/ids.h"
 #include "service/base/time.h"

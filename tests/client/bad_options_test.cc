@@ -13,10 +13,10 @@
 
 #include "client/admin.h"
 #include "client/consumer.h"
+#include "client/cpp/calls/option_checks.h"
 #include "client/get.h"
 #include "client/keyed_table.h"
 #include "client/lead.h"
-#include "client/option_checks.h"
 #include "client/owners_watch.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"

@@ -12,9 +12,9 @@
 #include <string>
 #include <vector>
 
-#include "client/internal/batch_limit.h"
-#include "client/internal/batch_queue.h"
-#include "client/internal/consumer_group.h"
+#include "client/cpp/consume/batch_limit.h"
+#include "client/cpp/consume/batch_queue.h"
+#include "client/cpp/consume/consumer_group.h"
 #include "client/quorum_client.h"
 
 namespace quorum::client {

@@ -1,4 +1,4 @@
-#include "client/consumer_queue.h"
+#include "client/cpp/read/consumer_queue.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "absl/strings/match.h"
-#include "client/metadata_cache.h"
-#include "client/retry_policy.h"
-#include "client/token_file.h"
+#include "client/cpp/calls/metadata_cache.h"
+#include "client/cpp/calls/retry_policy.h"
+#include "client/cpp/calls/token_file.h"
 #include "tests/client/producer_fixture.h"
 #include "tests/client/quorumctl/quorumctl_fixture.h"
 

@@ -7,10 +7,10 @@
 #include <memory>
 #include <string>
 
-#include "client/client_core.h"
+#include "client/cpp/calls/client_core.h"
+#include "client/cpp/calls/waiter.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
-#include "client/waiter.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/producer_fixture.h"
 

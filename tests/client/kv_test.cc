@@ -11,10 +11,10 @@
 #include <utility>
 #include <vector>
 
-#include "client/client_core.h"
+#include "client/cpp/calls/client_core.h"
+#include "client/cpp/calls/waiter.h"
 #include "client/key_stub.h"
 #include "client/quorum_client.h"
-#include "client/waiter.h"
 #include "service/base/mutex.h"
 #include "tests/client/fake_node.h"
 

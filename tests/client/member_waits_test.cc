@@ -1,4 +1,4 @@
-#include "client/internal/member_waits.h"
+#include "client/cpp/lead/member_waits.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

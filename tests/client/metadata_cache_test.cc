@@ -1,12 +1,12 @@
-#include "client/metadata_cache.h"
+#include "client/cpp/calls/metadata_cache.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <string>
 
-#include "client/internal/name_seeds.h"
-#include "client/learn.h"
+#include "client/cpp/calls/learn.h"
+#include "client/cpp/calls/name_seeds.h"
 
 namespace quorum::client {
 namespace {

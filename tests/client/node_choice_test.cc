@@ -11,13 +11,13 @@
 #include <vector>
 
 #include "client/admin.h"
-#include "client/calls.h"
-#include "client/cluster_identity.h"
 #include "client/consumer.h"
+#include "client/cpp/calls/calls.h"
+#include "client/cpp/calls/cluster_identity.h"
+#include "client/cpp/calls/waiter.h"
 #include "client/owners_watch.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
-#include "client/waiter.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/producer_fixture.h"
 

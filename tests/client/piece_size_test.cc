@@ -1,4 +1,4 @@
-#include "client/internal/piece_size.h"
+#include "client/cpp/admin/piece_size.h"
 
 #include <gtest/gtest.h>
 

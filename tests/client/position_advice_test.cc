@@ -1,4 +1,4 @@
-#include "client/internal/position_advice.h"
+#include "client/cpp/consume/position_advice.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "client/internal/consumer_group.h"
+#include "client/cpp/consume/consumer_group.h"
 #include "client/quorum_client.h"
 #include "tests/client/fake_node.h"
 

@@ -1,4 +1,4 @@
-#include "client/producer_batch.h"
+#include "client/cpp/append/producer_batch.h"
 
 #include <gtest/gtest.h>
 

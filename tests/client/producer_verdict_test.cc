@@ -1,4 +1,4 @@
-#include "client/producer_verdict.h"
+#include "client/cpp/append/producer_verdict.h"
 
 #include <gtest/gtest.h>
 

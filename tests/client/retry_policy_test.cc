@@ -1,4 +1,4 @@
-#include "client/retry_policy.h"
+#include "client/cpp/calls/retry_policy.h"
 
 #include <gtest/gtest.h>
 

@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
+#include "client/cpp/lead/member_waits.h"
+#include "client/cpp/lead/owned_shard.h"
 #include "client/get.h"
-#include "client/internal/member_waits.h"
-#include "client/owned_shard.h"
 #include "service/base/system_clock.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/producer_fixture.h"

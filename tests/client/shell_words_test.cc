@@ -1,4 +1,4 @@
-#include "client/internal/shell_words.h"
+#include "client/cpp/consume/shell_words.h"
 
 #include <gtest/gtest.h>
 

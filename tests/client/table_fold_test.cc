@@ -1,6 +1,6 @@
 // A table shows whole batches. The messages of a stream go through a cursor into a fold.
 
-#include "client/table_fold.h"
+#include "client/cpp/read/table_fold.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/tail_cursor.h"
+#include "client/cpp/read/tail_cursor.h"
 #include "google/protobuf/text_format.h"
 
 namespace quorum::client {

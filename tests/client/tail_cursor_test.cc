@@ -1,4 +1,4 @@
-#include "client/tail_cursor.h"
+#include "client/cpp/read/tail_cursor.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

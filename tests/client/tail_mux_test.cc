@@ -1,6 +1,6 @@
 // TailMux against scripted nodes.
 
-#include "client/tail_mux.h"
+#include "client/cpp/read/tail_mux.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -18,10 +18,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/consumer_queue.h"
+#include "client/cpp/calls/waiter.h"
+#include "client/cpp/read/consumer_queue.h"
+#include "client/cpp/read/tail_flow.h"
 #include "client/quorum_client.h"
-#include "client/tail_flow.h"
-#include "client/waiter.h"
 #include "service/base/mutex.h"
 #include "tests/client/fake_node.h"
 

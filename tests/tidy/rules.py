@@ -54,13 +54,19 @@ LAYERS = {
 # Inside a layer, a folder may use only the folders before it. The layer's own folder comes last.
 FOLDERS = {
     "service/rpc/": ["", "dispatch"],
-    "service/shard/": ["api", "state", "peers", "calls", "snapshots", ""],
+    "service/shard/": ["shared", "api", "state", "peers", "calls", "snapshots", ""],
     "service/controller/": ["api", "catalog", "follower", "local", "leader", ""],
     "service/frontend/": [
         "routing", "write", "read", "keys/table", "keys/watch", "keys/write", "keys", "lead",
         "admin", "",
     ],
     "service/server/": ["process", "health", "founding", "node", "cli", ""],
+}
+
+# Each folder of the C++ library, with the other folders that it may include. All see the API.
+CLIENT_FOLDERS = {
+    "calls": [], "append": ["calls"], "read": ["calls"], "keys": ["calls"], "admin": ["calls"],
+    "lead": ["calls", "read"], "consume": ["calls", "read", "lead"],
 }
 
 # The parts of the shard never use one another, so that none of them is entered again in the middle
@@ -237,6 +243,23 @@ def folder_order(source):
             yield number, f"{layer}{own} comes before {path}, so it may not use it"
 
 
+def client_folders(source):
+    """The folder client holds only API headers, and the library's folders include downwards."""
+    folder = os.path.dirname(source.path)
+    if folder == "client" and source.path.endswith(".cc"):
+        yield 1, "the library's sources belong into a folder of client/cpp"
+    if not source.below("client/cpp/") or not source.is_cpp:
+        return
+    own = folder[len("client/cpp/"):]
+    if own not in CLIENT_FOLDERS:
+        yield 1, f"the folder {own} has no place in client/cpp"
+        return
+    allowed = tuple(f"client/cpp/{name}/" for name in [own] + CLIENT_FOLDERS[own])
+    for number, path in cpp_text.includes(source.text):
+        if path.startswith("client/cpp/") and not path.startswith(allowed):
+            yield number, f"{folder} may not use {path}"
+
+
 def shard_parts(source):
     stem = os.path.splitext(os.path.basename(source.path))[0]
     if not source.below("service/shard/") or stem == "router":
@@ -250,6 +273,8 @@ def shard_parts(source):
 
 def lock_free(source):
     if not source.below("service/lead/", "service/raft/", "service/shard/"):
+        return
+    if source.below("service/shard/shared/"):
         return
     for number, line in enumerate(source.code_lines, 1):
         if re.search(r"\b\w*[mM]utex\w*\b|\bcondition_variable\b|\w*_lock\b", line):
@@ -285,6 +310,8 @@ def simulated_frontend(source):
 
 def switch_default(source):
     if not source.below("service/lead/", "service/raft/", "service/shard/"):
+        return
+    if source.below("service/shard/shared/"):
         return
     for number, line in enumerate(source.code_lines, 1):
         if re.match(r"\s*default\s*:", line):
@@ -345,6 +372,7 @@ RULES = {
     "pragma_once": pragma_once,
     "layer_includes": layer_includes,
     "folder_order": folder_order,
+    "client_folders": client_folders,
     "shard_parts": shard_parts,
     "lock_free": lock_free,
     "pure_core": pure_core,

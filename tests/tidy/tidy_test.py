@@ -84,6 +84,13 @@ class RulesTest(unittest.TestCase):
         self.check("folder_order", "service/shard/peers/a.cc", bad, good)
         self.assertIn("folder_order", found("service/shard/unknown/a.cc", ""))
 
+    def test_client_folders(self):
+        bad = ['#include "client/cpp/consume/b.h"\n', '#include "client/cpp/keys/b.h"\n']
+        good = ['#include "client/cpp/read/b.h"\n', '#include "client/kv.h"\n']
+        self.check("client_folders", "client/cpp/lead/a.cc", bad, good)
+        self.assertIn("client_folders", found("client/cpp/unknown/a.cc", ""))
+        self.assertIn("client_folders", found("client/a.cc", ""))
+
     def test_shard_parts(self):
         reads, steps = (f'#include "service/shard/{name}.h"\n' for name in ("calls/reads", "steps"))
         self.check("shard_parts", "service/shard/calls/appends.cc", [reads], [steps])
@@ -125,6 +132,7 @@ class RulesTest(unittest.TestCase):
             ["// A mutex.\n", "int x;"],
         )
         self.assertNotIn("lock_free", found("service/rpc/a.cc", "Mutex mutex_;"))
+        self.assertNotIn("lock_free", found("service/shard/shared/a.cc", "Mutex mutex_;"))
 
     def test_pure_core(self):
         self.check("pure_core", "service/raft/a.cc", ["#include <thread>\n"], ["#include <map>\n"])

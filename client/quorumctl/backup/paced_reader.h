@@ -4,8 +4,8 @@
 
 #pragma once
 
+#include "client/cpp/admin/piece_size.h"
 #include "client/error.h"
-#include "client/internal/piece_size.h"
 #include "client/quorumctl/cli/session.h"
 #include "client/read.h"
 #include "service/base/system_clock.h"

@@ -6,8 +6,8 @@
 #pragma once
 
 #include "client/append_outcome.h"
+#include "client/cpp/calls/retry_policy.h"
 #include "client/error.h"
-#include "client/retry_policy.h"
 
 namespace quorum::client::quorumctl {
 

@@ -20,12 +20,12 @@
 #include "absl/status/statusor.h"
 #include "client/admin.h"
 #include "client/client_options.h"
+#include "client/cpp/calls/retry_policy.h"
 #include "client/error.h"
 #include "client/quorum_client.h"
 #include "client/quorumctl/cli/exit_code.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/roles.h"
-#include "client/retry_policy.h"
 #include "service/base/text/byte_source.h"
 #include "service/base/time.h"
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <chrono>
 
+#include "client/cpp/calls/retry_policy.h"
 #include "client/quorumctl/cli/messages.h"
-#include "client/retry_policy.h"
 #include "service/base/mutex.h"
 
 namespace quorum::client::quorumctl {

@@ -13,6 +13,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "client/cpp/read/tail_cursor.h"
 #include "client/quorumctl/cli/roles.h"
 #include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
@@ -26,7 +27,6 @@
 #include "client/quorumctl/diagnosis/findings.h"
 #include "client/quorumctl/diagnosis/survey.h"
 #include "client/read.h"
-#include "client/tail_cursor.h"
 #include "service/base/mutex.h"
 #include "service/base/system_clock.h"
 

@@ -15,7 +15,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "client/consume.h"
-#include "client/internal/consumer_group.h"
+#include "client/cpp/consume/consumer_group.h"
 #include "client/quorumctl/cli/arguments.h"
 #include "client/quorumctl/cli/stop_signals.h"
 #include "client/quorumctl/cli/suggestion.h"

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/cpp/read/tail_cursor.h"
 #include "client/get.h"
 #include "client/read.h"
-#include "client/tail_cursor.h"
 #include "service/base/system_clock.h"
 #include "service/base/text/shown.h"
 

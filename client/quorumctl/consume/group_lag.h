@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "client/admin.h"
+#include "client/cpp/consume/consumer_group.h"
 #include "client/error.h"
-#include "client/internal/consumer_group.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/consume/group_calls.h"
 

@@ -10,10 +10,10 @@
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
 #include "client/admin.h"
-#include "client/internal/consumer_group.h"
+#include "client/cpp/consume/consumer_group.h"
+#include "client/cpp/read/tail_cursor.h"
 #include "client/kv.h"
 #include "client/read.h"
-#include "client/tail_cursor.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -3,7 +3,7 @@
 #include <cstdint>
 
 #include "absl/strings/str_cat.h"
-#include "client/internal/consumer_group.h"
+#include "client/cpp/consume/consumer_group.h"
 #include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/waiting.h"
 

@@ -8,7 +8,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
-#include "client/internal/consumer_group.h"
+#include "client/cpp/consume/consumer_group.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/consume/group_calls.h"

@@ -1,4 +1,4 @@
-// `quorumctl recover plan` (service/base/recovery_plan.h).
+// `quorumctl recover plan` (service/base/recovery/recovery_plan.h).
 
 #include <algorithm>
 #include <cstddef>
@@ -17,10 +17,10 @@
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/diagnosis/checks.h"
-#include "service/base/cluster/recovery_files.h"
 #include "service/base/generation.h"
 #include "service/base/recovery/read_files.h"
-#include "service/base/recovery_plan.h"
+#include "service/base/recovery/recovery_files.h"
+#include "service/base/recovery/recovery_plan.h"
 #include "service/base/text/byte_source.h"
 #include "service/base/text/quantities.h"
 #include "service/base/text/shown.h"

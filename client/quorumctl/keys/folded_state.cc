@@ -1,6 +1,6 @@
 #include "client/quorumctl/keys/folded_state.h"
 
-#include "client/key_calls.h"
+#include "client/cpp/keys/key_calls.h"
 
 namespace quorum::client::quorumctl {
 

@@ -25,7 +25,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/key_calls.h"
+#include "client/cpp/keys/key_calls.h"
 #include "client/quorumctl/cli/arguments.h"
 #include "client/quorumctl/cli/exit_code.h"
 #include "client/quorumctl/cli/session.h"

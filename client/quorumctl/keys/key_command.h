@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "client/key_calls.h"
+#include "client/cpp/keys/key_calls.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/verb.h"
 #include "quorum/v1/key.pb.h"

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/key_stream.h"
+#include "client/cpp/keys/key_stream.h"
 #include "client/quorumctl/keys/folded_state.h"
 #include "client/quorumctl/keys/key_batches.h"
 #include "client/quorumctl/keys/key_command.h"

@@ -2,11 +2,11 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "client/cpp/read/tail_cursor.h"
 #include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/records/log_printer.h"
 #include "client/quorumctl/records/reading.h"
 #include "client/read.h"
-#include "client/tail_cursor.h"
 
 namespace quorum::client::quorumctl {
 namespace {

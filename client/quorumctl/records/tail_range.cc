@@ -4,8 +4,8 @@
 #include <deque>
 #include <vector>
 
+#include "client/cpp/read/tail_cursor.h"
 #include "client/read.h"
-#include "client/tail_cursor.h"
 
 namespace quorum::client::quorumctl {
 namespace {

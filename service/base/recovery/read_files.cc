@@ -7,7 +7,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/cluster/recovery_files.h"
+#include "service/base/recovery/recovery_files.h"
 #include "service/base/text/line_reader.h"
 #include "service/base/text/shown.h"
 

@@ -1,5 +1,5 @@
 // Parses the text files of an offline recovery from a lost majority: inspections, which list a
-// stopped node's replicas, and recovery plans (service/base/cluster/recovery_files.h). Operators
+// stopped node's replicas, and recovery plans (service/base/recovery/recovery_files.h). Operators
 // copy them through terminals, editors and chats. So the file's checksum ignores line endings, a
 // byte order mark, blank lines, and leading and trailing whitespace.
 //
@@ -14,7 +14,7 @@
 #include <cstddef>
 
 #include "absl/status/statusor.h"
-#include "service/base/recovery_plan.h"
+#include "service/base/recovery/recovery_plan.h"
 #include "service/base/text/byte_source.h"
 
 namespace quorum {

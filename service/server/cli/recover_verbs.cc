@@ -1,4 +1,4 @@
-// `quorumd recover inspect` and `apply` (service/base/recovery_plan.h), and `unfence`
+// `quorumd recover inspect` and `apply` (service/base/recovery/recovery_plan.h), and `unfence`
 // (docs/adr/0010-which-start-counts.md).
 
 #include <unistd.h>
@@ -16,8 +16,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "service/base/check.h"
-#include "service/base/cluster/recovery_files.h"
 #include "service/base/recovery/read_files.h"
+#include "service/base/recovery/recovery_files.h"
 #include "service/base/system_clock.h"
 #include "service/base/text/byte_source.h"
 #include "service/base/text/shown.h"

@@ -22,8 +22,6 @@
 
 #include "service/base/cluster/known_starts.h"
 #include "service/base/ids.h"
-#include "service/base/peer_pulse.h"
-#include "service/base/peer_windows.h"
 #include "service/base/time.h"
 #include "service/rpc/leader_hints.h"
 #include "service/server/health/census.h"
@@ -35,6 +33,8 @@
 #include "service/shard/api/peer_transport.h"
 #include "service/shard/api/shard_api.h"
 #include "service/shard/api/shard_config.h"
+#include "service/shard/shared/peer_pulse.h"
+#include "service/shard/shared/peer_windows.h"
 #include "storage/api/log_reader.h"
 #include "storage/api/log_writer.h"
 #include "storage/api/recovery.h"

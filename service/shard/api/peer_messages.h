@@ -20,10 +20,10 @@
 #include "service/base/ids.h"
 #include "service/base/log/record_batch.h"
 #include "service/base/log_point.h"
-#include "service/base/peer_windows.h"
 #include "service/base/time.h"
 #include "service/raft/messages.h"
 #include "service/shard/api/disk_room.h"
+#include "service/shard/shared/peer_windows.h"
 
 namespace quorum::shard {
 

@@ -15,7 +15,6 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "service/base/ids.h"
-#include "service/base/peer_windows.h"
 #include "service/base/time.h"
 #include "service/raft/effect.h"
 #include "service/raft/event.h"
@@ -27,6 +26,7 @@
 #include "service/shard/peers/peer_outbox.h"
 #include "service/shard/peers/replica_timers.h"
 #include "service/shard/peers/session_tables.h"
+#include "service/shard/shared/peer_windows.h"
 #include "service/shard/state/hosted_replica.h"
 #include "service/shard/state/log_cache.h"
 #include "service/shard/state/round_writer.h"

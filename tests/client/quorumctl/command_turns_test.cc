@@ -6,7 +6,7 @@
 #include <thread>
 #include <vector>
 
-#include "client/waiter.h"
+#include "client/cpp/calls/waiter.h"
 
 namespace quorum::client::quorumctl {
 namespace {

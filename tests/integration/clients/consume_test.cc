@@ -15,8 +15,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
+#include "client/cpp/consume/consumer_group.h"
 #include "client/get.h"
-#include "client/internal/consumer_group.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
 #include "service/base/system_clock.h"

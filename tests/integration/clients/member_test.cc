@@ -16,11 +16,11 @@
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
 #include "client/consumer.h"
+#include "client/cpp/calls/waiter.h"
 #include "client/get.h"
 #include "client/lead.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
-#include "client/waiter.h"
 #include "tests/integration/harness/cluster.h"
 #include "tests/integration/harness/process.h"
 

@@ -17,11 +17,11 @@
 
 #include "service/base/check.h"
 #include "service/base/ids.h"
-#include "service/base/peer_windows.h"
 #include "service/base/time.h"
 #include "service/controller/catalog/catalog.h"
 #include "service/controller/node_controller.h"
 #include "service/shard/shard.h"
+#include "service/shard/shared/peer_windows.h"
 #include "tests/sim/disk/memory_disk.h"
 
 namespace quorum::controller {

@@ -15,8 +15,8 @@
 
 #include "quorum/v1/admin.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/peer_windows.h"
 #include "service/shard/shard.h"
+#include "service/shard/shared/peer_windows.h"
 #include "service/transport/listener/grpc_server.h"
 #include "service/transport/peers/grpc_peer_transport.h"
 #include "service/transport/peers/observer_service.h"

@@ -38,7 +38,7 @@
 #include "service/base/cluster/process_start.h"
 #include "service/base/ids.h"
 #include "service/base/prng.h"
-#include "service/base/recovery_plan.h"
+#include "service/base/recovery/recovery_plan.h"
 #include "tests/sim/clients/producers.h"
 #include "tests/sim/clients/topics.h"
 #include "tests/sim/clients/workload.h"

@@ -14,7 +14,7 @@
 #include "service/base/check.h"
 #include "service/base/generation.h"
 #include "service/base/log/record_codec.h"
-#include "service/base/recovery_plan.h"
+#include "service/base/recovery/recovery_plan.h"
 #include "service/controller/catalog/catalog.h"
 #include "service/rpc/peer_calls.h"
 #include "storage/layout/read_batches.h"

@@ -45,7 +45,7 @@
 #include <vector>
 
 #include "service/base/ids.h"
-#include "service/base/recovery_plan.h"
+#include "service/base/recovery/recovery_plan.h"
 #include "service/raft/replica.h"
 #include "service/raft/trace.h"
 #include "service/shard/api/peer_messages.h"

@@ -17,12 +17,12 @@
 #include <optional>
 #include <string>
 
-#include "service/base/peer_windows.h"
 #include "service/base/prng.h"
 #include "service/base/time.h"
 #include "service/lead/values.h"
 #include "service/raft/config.h"
 #include "service/shard/api/shard_config.h"
+#include "service/shard/shared/peer_windows.h"
 
 namespace quorum::sim {
 

@@ -6,7 +6,7 @@
 #include <map>
 
 #include "service/base/prng.h"
-#include "service/base/silence_detector.h"
+#include "service/shard/shared/silence_detector.h"
 
 namespace quorum::sim {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_replace.h"
-#include "service/base/cluster/recovery_files.h"
+#include "service/base/recovery/recovery_files.h"
 #include "tests/service/base/text/string_source.h"
 
 namespace quorum {

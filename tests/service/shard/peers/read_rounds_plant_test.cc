@@ -7,10 +7,10 @@
 
 #include "gtest/gtest.h"
 #include "service/base/mailbox.h"
-#include "service/base/peer_windows.h"
 #include "service/base/plant_testing.h"
 #include "service/shard/peers/read_rounds.h"
 #include "service/shard/peers/session_tables.h"
+#include "service/shard/shared/peer_windows.h"
 #include "service/shard/state/hosted_replica.h"
 #include "service/shard/state/shard_context.h"
 #include "tests/service/shard/shard_fixtures.h"

@@ -1,0 +1,180 @@
+#include "client/producer.h"
+
+#include <map>
+#include <utility>
+
+#include "client/cpp/append/producer_batch.h"
+#include "client/cpp/append/producer_budget.h"
+#include "client/cpp/append/producer_lane.h"
+#include "client/cpp/calls/deadline.h"
+#include "client/cpp/calls/option_checks.h"
+#include "client/cpp/calls/waiter.h"
+#include "client/quorum_client.h"
+#include "service/base/check.h"
+
+namespace quorum::client {
+namespace {
+
+// The memory that an append takes in addition to its records.
+constexpr size_t kAppendBytes = 512;
+
+// Message::SpaceUsedLong would take as long as the rest of an append.
+size_t MemoryOf(const AppendSpec& spec, size_t wire_bytes) {
+  size_t bytes = kAppendBytes + wire_bytes;
+  for (const v1::Record& record : spec.records) {
+    bytes += sizeof(v1::Record) + 2 * sizeof(std::string);
+    bytes +=
+        static_cast<size_t>(record.headers_size()) * (sizeof(v1::Header) + 2 * sizeof(std::string));
+  }
+  return bytes;
+}
+
+}  // namespace
+
+// ProducerCore: the state that a producer shares with its calls, which may outlive it. Except
+// `budget` and the constants, everything belongs to the loop's thread.
+class ProducerCore : public Closable {
+ public:
+  ProducerCore(std::shared_ptr<ClientCore> client_core, ProducerOptions producer_options)
+      : client(std::move(client_core)),
+        options(std::move(producer_options)),
+        budget(std::make_shared<ProducerBudget>(options.buffer_bytes_max)) {}
+
+  ProducerLane& LaneOf(const PartitionName& partition) {
+    std::shared_ptr<ProducerLane>& lane = lanes_[partition];
+    if (lane == nullptr) {
+      lane = std::make_shared<ProducerLane>(*client, partition, options, budget, gatherers_);
+      if (closed_) lane->Close();
+    }
+    return *lane;
+  }
+
+  void Adopt(const PartitionName& partition, const ProducerIdentity& identity) {
+    if (const auto old = lanes_.extract(partition)) old.mapped()->Close();
+    LaneOf(partition).Adopt(identity);
+  }
+
+  void Close() override {
+    closed_ = true;
+    for (const auto& [partition, lane] : lanes_) lane->Close();
+    for (const auto& [node, gatherer] : *gatherers_) gatherer->Close();
+  }
+
+  const std::shared_ptr<ClientCore> client;
+  const ProducerOptions options;
+  // Of the client or of the producer.
+  const std::optional<Error> bad_option =
+      client->bad_option.has_value() ? client->bad_option : CheckOptions(options);
+  const std::shared_ptr<ProducerBudget> budget;
+
+ private:
+  std::map<PartitionName, std::shared_ptr<ProducerLane>> lanes_;
+  const std::shared_ptr<Gatherers> gatherers_ = std::make_shared<Gatherers>();
+  bool closed_ = false;
+};
+
+Producer::Producer(const QuorumClient& client, ProducerOptions options)
+    : core_(std::make_shared<ProducerCore>(client.core(), std::move(options))) {
+  const bool posted =
+      core_->client->loop.Post([core = core_] { core->client->closables.insert(core); });
+  CHECK(posted) << "a producer of a client that was destroyed";
+}
+
+Producer::~Producer() {
+  EventLoop& loop = core_->client->loop;
+  CHECK(!loop.OnLoopThread()) << "a producer cannot be destroyed in a callback";
+  loop.Post([core = core_] {
+    core->Close();
+    core->client->closables.erase(core);
+  });
+  // Every append has an outcome before the producer is gone, because its callback may use objects
+  // that the caller destroys next.
+  while (!core_->budget->AwaitDecided(std::chrono::hours(1), core_->client->clock)) {
+  }
+}
+
+Result<ProducerIdentity> Producer::Init(const PartitionName& partition) {
+  CHECK(!core_->client->loop.OnLoopThread()) << "a callback may not block";
+  if (core_->bad_option.has_value()) return *core_->bad_option;
+  Waiter<Result<ProducerIdentity>> waiter;
+  const bool posted = core_->client->loop.Post([&waiter, core = core_, partition] {
+    core->LaneOf(partition).Init(
+        [&waiter](Result<ProducerIdentity> result) { waiter.Give(std::move(result)); });
+  });
+  if (!posted) return NotSentError("the client is closed");
+  return waiter.Take();
+}
+
+void Producer::Adopt(const PartitionName& partition, const ProducerIdentity& identity) {
+  CHECK(!core_->options.name.empty()) << "only a producer with a name adopts an identity";
+  core_->client->loop.Post(
+      [core = core_, partition, identity] { core->Adopt(partition, identity); });
+}
+
+void Producer::Drop(const PartitionName& partition) {
+  core_->client->loop.Post([core = core_, partition] { core->LaneOf(partition).Close(); });
+}
+
+void Producer::Append(AppendSpec spec, Done done) {
+  if (core_->bad_option.has_value()) return done(Refused{*core_->bad_option});
+  ClientCore& client = *core_->client;
+  const auto refuse = [&](google::rpc::Code code, const char* why) {
+    if (core_->options.stop_at_failure) {
+      // The ticket only marks the place of this append among the others.
+      const int64_t ticket = core_->budget->Begin();
+      core_->budget->End(ticket);
+      client.loop.Post([core = core_, partition = spec.partition, ticket] {
+        core->LaneOf(partition).NoteFailure(ticket);
+      });
+    }
+    done(Refused{NotSentError(code, why)});
+  };
+  if (spec.records.empty()) {
+    return refuse(google::rpc::INVALID_ARGUMENT, "an append needs at least one record");
+  }
+  // gRPC would fail such a message too, but its error would not prove that nothing was sent.
+  const size_t wire_bytes = WireBytes(spec);
+  if (wire_bytes > kAppendBytesMax) {
+    return refuse(google::rpc::INVALID_ARGUMENT, "the append exceeds the 16 MiB request limit");
+  }
+  const Duration timeout = spec.timeout.value_or(core_->options.timeout);
+  auto append = std::make_shared<PendingAppend>();
+  append->deadline = DeadlineAfter(client.loop.Now(), timeout);
+  append->bytes = wire_bytes;
+  append->record_count = spec.records.size();
+  // A request has one condition and one epoch for all its records.
+  append->alone = spec.expected_offset.has_value() || spec.leader_epoch.has_value() ||
+                  spec.same_keys || spec.topic_id.has_value();
+  const size_t memory = MemoryOf(spec, wire_bytes);
+  const bool taken =
+      core_->budget->Take(memory, client.loop.OnLoopThread() ? Duration(0) : timeout, client.clock);
+  if (!taken) {
+    return refuse(google::rpc::RESOURCE_EXHAUSTED,
+                  "the producer's buffer is full (ProducerOptions::buffer_bytes_max)");
+  }
+  // On the caller's thread, whose cache and allocator still have the records.
+  append->encoded = TakeEncodedRecords(wire_bytes, &spec);
+  append->spec = std::move(spec);
+  append->share.emplace(core_->budget, memory);
+  append->done = std::move(done);
+  append->ticket = core_->budget->Begin();
+  const bool posted = client.loop.Post(
+      [core = core_, append] { core->LaneOf(append->spec.partition).Add(append); });
+  if (posted) return;
+  append->done(Refused{NotSentError("the client is closed")});
+  core_->budget->End(append->ticket);
+}
+
+AppendOutcome Producer::AppendAndWait(AppendSpec spec) {
+  CHECK(!core_->client->loop.OnLoopThread()) << "a callback may not block";
+  Waiter<AppendOutcome> waiter;
+  Append(std::move(spec), [&waiter](AppendOutcome outcome) { waiter.Give(std::move(outcome)); });
+  return waiter.Take();
+}
+
+bool Producer::Flush(Duration time_max) {
+  CHECK(!core_->client->loop.OnLoopThread()) << "a callback may not block";
+  return core_->budget->AwaitDecided(time_max, core_->client->clock);
+}
+
+}  // namespace quorum::client

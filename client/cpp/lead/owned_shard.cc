@@ -1,0 +1,252 @@
+#include "client/cpp/lead/owned_shard.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <variant>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "client/cpp/calls/channel_pool.h"
+#include "client/cpp/calls/deadline.h"
+#include "client/get.h"
+#include "service/base/check.h"
+
+namespace quorum::client {
+namespace {
+
+// Events wait for the function up to this size, plus one message. Its tail then rests, so that a
+// busy function does not delay the tables of other shards.
+constexpr size_t kShardBacklogMax = size_t{1} << 20;
+constexpr size_t kShardEventBytes = 256;
+// The pause after a refused condition whose error names no later end of the log.
+constexpr Duration kConditionPauseMin = std::chrono::milliseconds(10);
+constexpr Duration kConditionPauseMax = std::chrono::seconds(1);
+
+Refused LostRefusal(const PartitionName& partition) {
+  return {NotSentError(google::rpc::FAILED_PRECONDITION,
+                       "this member has lost " + partition.ToString())};
+}
+
+Refused ValueConflict() {
+  Error error = ClientError(google::rpc::ABORTED,
+                            "the key has another value; read the table and decide again");
+  error.origin = Error::Origin::kServer;
+  error.reason = v1::ERROR_REASON_OFFSET_MISMATCH;
+  error.reason_name = "OFFSET_MISMATCH";
+  error.metadata["outcome"] = "refused";
+  return {std::move(error)};
+}
+
+// A named producer appends nothing more after these outcomes (producer.h).
+bool EndsProducer(const AppendOutcome& outcome) {
+  const auto* refused = std::get_if<Refused>(&outcome);
+  if (refused == nullptr) return std::holds_alternative<Unknown>(outcome);
+  const Error& error = refused->error;
+  return error.reason == v1::ERROR_REASON_PRODUCER_FENCED ||
+         error.reason == v1::ERROR_REASON_UNKNOWN_PRODUCER ||
+         error.reason == v1::ERROR_REASON_TOPIC_REPLACED ||
+         (error.origin == Error::Origin::kNotSent &&
+          error.code == google::rpc::FAILED_PRECONDITION);
+}
+
+}  // namespace
+
+Duration AppendTimeOf(const LeadOptions& options) {
+  const bool is_set = options.timeout != kLeadTimeoutDefault;
+  return options.append_timeout.value_or(is_set ? options.timeout : kTimeMax);
+}
+
+OwnedShard::OwnedShard(Grant grant, std::optional<TableState> table, Producer& producer,
+                       const std::atomic<MonoTime>& lease_end, const Clock& clock,
+                       MemberWaits& waits, Duration group_timeout)
+    : grant_(std::move(grant)),
+      keeps_rows_(table.has_value()),
+      producer_(producer),
+      lease_end_(lease_end),
+      clock_(clock),
+      waits_(waits),
+      group_timeout_(group_timeout),
+      table_(std::move(table).value_or(TableState())) {}
+
+void OwnedShard::Follow(const LeadOptions& options, std::function<void()> on_demand) {
+  const auto note = [this](const std::string& key, const TableRow*) { changed_keys_.insert(key); };
+  fold_.emplace(grant_.partition, TableFold::Options{options.table_bytes_max, note},
+                std::move(table_));
+  on_demand_ = std::move(on_demand);
+  append_time_ = AppendTimeOf(options);
+}
+
+bool OwnedShard::Offer(TailEvent event, size_t bytes) {
+  MutexLock lock(&mutex_);
+  events_.push_back(std::move(event));
+  event_bytes_ += bytes + kShardEventBytes;
+  changed_.NotifyAll();
+  return event_bytes_ < kShardBacklogMax;
+}
+
+void OwnedShard::End(State state) {
+  MutexLock lock(&mutex_);
+  state_ = std::max(state_, state);
+  ended_at_ = std::min(ended_at_, clock_.Now());
+  changed_.NotifyAll();
+}
+
+void OwnedShard::Fail(Error error) {
+  if (state() == State::kOwned) {
+    MutexLock lock(&mutex_);
+    if (!failure_.has_value()) failure_ = std::move(error);
+  }
+  End(State::kLost);
+}
+
+void OwnedShard::DropTable() {
+  table_ = TableState();
+  fold_.reset();
+}
+
+MonoTime OwnedShard::ended_at() {
+  MutexLock lock(&mutex_);
+  return ended_at_;
+}
+
+std::optional<Error> OwnedShard::failure() {
+  MutexLock lock(&mutex_);
+  return failure_;
+}
+
+// After a pause of the process, this thread may run before the client's thread.
+Shard::State OwnedShard::state() {
+  if (clock_.Now() >= lease_end()) End(State::kLost);
+  MutexLock lock(&mutex_);
+  return state_;
+}
+
+bool OwnedShard::AwaitState(State least, Duration time_max) {
+  const MonoTime until = DeadlineAfter(clock_.Now(), time_max);
+  {
+    MutexLock lock(&mutex_);
+    while (state_ < least && clock_.Now() < until) {
+      changed_.WaitFor(&mutex_, until - clock_.Now());
+    }
+  }
+  return state() >= least;
+}
+
+AppendOutcome OwnedShard::Append(std::vector<v1::Record> records) {
+  return Send({grant_.partition, std::move(records)});
+}
+
+// The table has no offsets of deleted keys, so the condition is the position of the whole table.
+// The producer reports a conflict only if no attempt can commit any more; otherwise the shard is
+// lost.
+AppendOutcome OwnedShard::CompareAndSet(std::string key, std::optional<std::string> old,
+                                        std::optional<std::string> value,
+                                        std::vector<v1::Record> also) {
+  if (!fold_.has_value()) {
+    return Refused{NotSentError(google::rpc::INVALID_ARGUMENT,
+                                "Shard::CompareAndSet needs LeadOptions::tables and follow")};
+  }
+  AppendSpec spec{grant_.partition, std::move(also)};
+  spec.same_keys = true;
+  v1::Record& own = *spec.records.emplace(spec.records.begin());
+  own.set_key(key);
+  if (value.has_value()) own.set_value(*std::move(value));
+  const MonoTime until = DeadlineAfter(clock_.Now(), append_time_);
+  for (Duration pause = kConditionPauseMin;; pause = std::min(2 * pause, kConditionPauseMax)) {
+    Pump(MonoTime::min(), State::kLost);
+    if (state() == State::kLost) return LostRefusal(grant_.partition);
+    const TableRow* row = Find(key);
+    if (row == nullptr ? old.has_value() : old != row->value) return ValueConflict();
+    const Offset position = table().next_offset;
+    spec.expected_offset = position;
+    spec.leader_epoch = table().last_epoch;
+    AppendOutcome outcome = Send(spec);
+    if (!IsConflict(outcome)) return outcome;
+    const Error& refusal = std::get<Refused>(outcome).error;
+    int64_t end = 0;
+    if (absl::SimpleAtoi(refusal.Detail("log_end"), &end) && Offset(end) > position) {
+      AwaitTable(Offset(end), Epoch(0), until);
+    } else {
+      AwaitTable(position + 1, Epoch(0), std::min(until, clock_.Now() + pause));
+    }
+    if (clock_.Now() >= until) {
+      return Refused{NotSentError(google::rpc::DEADLINE_EXCEEDED,
+                                  absl::StrCat("the table of ", grant_.partition.ToString(),
+                                               " has not caught up in time: ", refusal.message))};
+    }
+  }
+}
+
+AppendOutcome OwnedShard::Send(AppendSpec spec) {
+  if (state() == State::kLost) return LostRefusal(grant_.partition);
+  const MonoTime until = DeadlineAfter(clock_.Now(), append_time_);
+  waits_.Note(MemberWaits::Kind::kAppend, grant_.partition, "an append is not committed",
+              clock_.Now());
+  AppendOutcome outcome = producer_.AppendAndWait(spec);
+  waits_.End(MemberWaits::Kind::kAppend, grant_.partition, clock_.Now());
+  const auto* committed = std::get_if<Committed>(&outcome);
+  if (committed != nullptr && fold_.has_value()) {
+    const Offset end = committed->base_offset + static_cast<int64_t>(spec.records.size());
+    // A function that does not see its own decision would make it again, so the shard ends instead.
+    if (!AwaitTable(end, committed->leader_epoch, until)) End(State::kLost);
+  } else if (committed != nullptr && keeps_rows_) {
+    Apply(committed->base_offset, std::move(spec.records));
+  }
+  if (EndsProducer(outcome)) End(State::kLost);
+  return outcome;
+}
+
+bool OwnedShard::AwaitTable(Offset end, Epoch epoch, MonoTime until) {
+  MonoTime late = clock_.Now() + ChannelPool::kProbeAfter;
+  while (table().next_offset < end || table().last_epoch.value_or(epoch) < epoch) {
+    if (state() == State::kLost || clock_.Now() >= until) return false;
+    if (clock_.Now() >= late) {
+      on_demand_();
+      late = clock_.Now() + ChannelPool::kProbeAfter;
+    }
+    Pump(std::min(until, late), State::kLost);
+  }
+  return true;
+}
+
+std::set<std::string> OwnedShard::AwaitChanges(Duration time_max) {
+  CHECK(fold_.has_value()) << "Shard::AwaitChanges needs LeadOptions::tables and follow";
+  const MonoTime until = DeadlineAfter(clock_.Now(), time_max);
+  do {
+    Pump(changed_keys_.empty() ? until : MonoTime::min(), State::kRevoked);
+  } while (changed_keys_.empty() && state() == State::kOwned && clock_.Now() < until);
+  return std::exchange(changed_keys_, {});
+}
+
+OwnedShard::Events OwnedShard::TakeEvents(MonoTime until, State stop) {
+  MutexLock lock(&mutex_);
+  while (events_.empty() && state_ < stop && clock_.Now() < until) {
+    changed_.WaitFor(&mutex_, until - clock_.Now());
+  }
+  // After a failure, the next events would leave a gap.
+  if (state_ == State::kLost) return {};
+  return {std::exchange(events_, {}), std::exchange(event_bytes_, 0) >= kShardBacklogMax};
+}
+
+void OwnedShard::Pump(MonoTime until, State stop) {
+  Events taken = TakeEvents(until, stop);
+  if (taken.was_full) on_demand_();
+  for (TailEvent& event : taken.events) {
+    const Result<bool> handled = fold_->Handle(event);
+    if (!handled.ok()) return Fail(handled.error());
+  }
+}
+
+void OwnedShard::Apply(Offset offset, std::vector<v1::Record> records) {
+  for (v1::Record& record : records) {
+    if (record.has_key() && record.has_value()) {
+      table_.rows[record.key()] = {std::move(*record.mutable_value()), offset};
+    } else if (record.has_key()) {
+      table_.rows.erase(record.key());
+    }
+    offset = offset + 1;
+  }
+}
+
+}  // namespace quorum::client

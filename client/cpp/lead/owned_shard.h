@@ -1,0 +1,123 @@
+// OwnedShard: implements Shard (lead.h), a partition that a group member owns, with its key-value
+// table. The member passes it to the application's work function.
+//
+// A table that tails the log gets its events from the client's thread, and applies them on the
+// function's thread. So the function reads its rows without a lock.
+//
+// Thread: as Shard; End, Offer and the queries from any.
+
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/base/thread_annotations.h"
+#include "client/cpp/lead/member_waits.h"
+#include "client/cpp/read/table_fold.h"
+#include "client/lead.h"
+#include "client/producer.h"
+#include "service/base/mutex.h"
+#include "service/base/time.h"
+
+namespace quorum::client {
+
+// How long one append of a shard may take.
+Duration AppendTimeOf(const LeadOptions& options);
+
+class OwnedShard final : public Shard {
+ public:
+  // `producer` already uses the grant's producer id and epoch. Without a table, the shard keeps no
+  // rows. The references must be valid while the function runs.
+  OwnedShard(Grant grant, std::optional<TableState> table, Producer& producer,
+             const std::atomic<MonoTime>& lease_end, const Clock& clock, MemberWaits& waits,
+             Duration group_timeout);
+
+  MemberWaits& waits() const { return waits_; }
+  const Clock& clock() const { return clock_; }
+  // The group's lead.timeout.ms at the time of the grant.
+  Duration group_timeout() const { return group_timeout_; }
+  // A failure after this call restarts the shard with the shortest pause.
+  void NoteProgress() { has_progressed_ = true; }
+  bool has_progressed() const { return has_progressed_.load(); }
+
+  // Makes the table follow the events of Offer. Must run before the function. `on_demand` is called
+  // on the function's thread when the event queue has space again, and while an append waits for
+  // the table.
+  void Follow(const LeadOptions& options, std::function<void()> on_demand);
+  // Queues an event. False is backpressure: offer no more until `on_demand` is called.
+  bool Offer(TailEvent event, size_t bytes);
+  struct Events {
+    std::deque<TailEvent> events;
+    // Offer has returned false for them.
+    bool was_full = false;
+  };
+  // Waits for events until `until` or the state `stop`, and removes those that have come. A lost
+  // shard has none.
+  Events TakeEvents(MonoTime until, State stop);
+
+  // Waits for the state kLost, at most for `time_max`. Returns true if that is the state.
+  bool AwaitLoss(Duration time_max) { return AwaitState(State::kLost, time_max); }
+
+  // Advances the state; it never goes back.
+  void End(State state);
+  // Frees the rows, after the function has returned.
+  void DropTable();
+  // When the state left kOwned, or kNever.
+  MonoTime ended_at();
+  // The error with which Fail has ended the shard.
+  std::optional<Error> failure();
+
+  const Grant& grant() const override { return grant_; }
+  State state() override;
+  bool AwaitEnd(Duration time_max) override { return AwaitState(State::kRevoked, time_max); }
+  MonoTime lease_end() const override { return lease_end_.load(); }
+  const TableState& table() const override { return fold_.has_value() ? fold_->state() : table_; }
+  using Shard::AwaitChanges;
+  std::set<std::string> AwaitChanges(Duration time_max) override;
+  void Fail(Error error) override;
+  AppendOutcome Append(std::vector<v1::Record> records) override;
+  AppendOutcome CompareAndSet(std::string key, std::optional<std::string> old,
+                              std::optional<std::string> value,
+                              std::vector<v1::Record> also = {}) override;
+
+ private:
+  bool AwaitState(State least, Duration time_max);
+  void Apply(Offset offset, std::vector<v1::Record> records);
+  // Applies the result of TakeEvents to the table.
+  void Pump(MonoTime until, State stop);
+  // Appends, and brings the table up to date after a commit.
+  AppendOutcome Send(AppendSpec spec);
+  // Waits until the table has reached `end` and `epoch`. Returns false after a timeout or a loss.
+  bool AwaitTable(Offset end, Epoch epoch, MonoTime until);
+
+  const Grant grant_;
+  const bool keeps_rows_;
+  Producer& producer_;
+  const std::atomic<MonoTime>& lease_end_;
+  const Clock& clock_;
+  MemberWaits& waits_;
+  const Duration group_timeout_;
+  std::atomic<bool> has_progressed_{false};
+  // Follow moves the rows from `table_` to `fold_`, which applies the events.
+  TableState table_;
+  std::optional<TableFold> fold_;
+  std::set<std::string> changed_keys_;
+  std::function<void()> on_demand_;
+  Duration append_time_ = Duration(0);
+
+  Mutex mutex_;
+  CondVar changed_;
+  State state_ ABSL_GUARDED_BY(mutex_) = State::kOwned;
+  MonoTime ended_at_ ABSL_GUARDED_BY(mutex_) = kNever;
+  std::optional<Error> failure_ ABSL_GUARDED_BY(mutex_);
+  std::deque<TailEvent> events_ ABSL_GUARDED_BY(mutex_);
+  size_t event_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
+};
+
+}  // namespace quorum::client
