@@ -93,15 +93,11 @@ constexpr Rights kAlterAccess = Needs(Right::kAdmin)
 constexpr Rights kMetadata =
     Needs(Right::kDescribe).OnEntries("topics.name").Exempting("topics.topic_id all_topics");
 constexpr Rights kOfNodes = Needs(Right::kNode).Exempting("topics.topic_id");
-constexpr Rights kRegistration = Needs(Right::kNode)
-                                     .Exempting(
-                                         "unnamed_directory_id recovery.partitions.topic_id "
-                                         "recovery_report.partitions.topic_id");
+constexpr Rights kRegistration =
+    Needs(Right::kNode).Exempting("recovery_report.partitions.topic_id");
 constexpr Rights kPlanReport =
     Needs(Right::kNode)
-        .Exempting(
-            "finished.topic_id wanted_lead.topic_id plans_finished.plans.topic_id "
-            "stranded.topic_id lead.topic_id")
+        .Exempting("plans_finished.plans.topic_id stranded.topic_id lead.topic_id")
         .SentBy("node_id");
 constexpr Rights kHealth = Needs(Right::kAnyGrant).CheckedOnlyAtStart().Unmetered();
 constexpr Rights kReflection =

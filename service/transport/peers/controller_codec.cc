@@ -14,7 +14,6 @@
 #include "service/rpc/endpoint_codec.h"
 #include "service/rpc/enum_table.h"
 #include "service/transport/peers/envelope_codec.h"
-#include "service/transport/peers/old_forms.h"
 
 namespace quorum::transport {
 namespace {
@@ -118,42 +117,44 @@ ControllerError ToControllerError(v1::ErrorCode code) {
 v1::RegisterBrokerRequest EncodeNodeRequest(const controller::NodeRequest& request) {
   v1::RegisterBrokerRequest message;
   std::visit([&message](const auto& kind) { FillSubject(kind, &message); }, request);
-  return WithOldForm(std::move(message));
+  return message;
 }
 
 absl::StatusOr<controller::NodeRequest> DecodeNodeRequest(const v1::RegisterBrokerRequest& message,
                                                           const Receiver& receiver) {
-  const v1::RegisterBrokerRequest named = WithSubject(message);
+  if (message.subject_case() == v1::RegisterBrokerRequest::SUBJECT_NOT_SET) {
+    return absl::InvalidArgumentError("the request has no subject");
+  }
   // A directory that asks for a node id has no identity yet.
-  if (named.has_node_id_request()) {
-    if (named.envelope().cluster_id() != receiver.cluster_id) {
+  if (message.has_node_id_request()) {
+    if (message.envelope().cluster_id() != receiver.cluster_id) {
       return absl::FailedPreconditionError("this node belongs to another cluster");
     }
-    const v1::RegisterBrokerRequest::NodeIdRequest& id_request = named.node_id_request();
+    const v1::RegisterBrokerRequest::NodeIdRequest& id_request = message.node_id_request();
     return controller::NodeRequest(controller::NodeIdRequest{
         DirectoryId::FromBytes(id_request.directory_id()).value_or(DirectoryId()),
         id_request.lane_count(), id_request.format_level_max()});
   }
   ABSL_ASSIGN_OR_RETURN(const shard::Envelope envelope,
-                        DecodeLanelessEnvelope(named.envelope(), receiver));
+                        DecodeLanelessEnvelope(message.envelope(), receiver));
   const shard::PeerIdentity& from = envelope.from;
   const StartId start{from.incarnation.value_or(Incarnation(0)), from.nonce};
-  if (named.has_recovery_report()) {
+  if (message.has_recovery_report()) {
     return controller::NodeRequest(
-        controller::RecoveryNotice{from.key, start, Read(named.recovery_report())});
+        controller::RecoveryNotice{from.key, start, Read(message.recovery_report())});
   }
   controller::BrokerRegistration registration;
   registration.key = from.key;
   registration.incarnation = start.number;
   registration.nonce = start.nonce;
   registration.past = from.past;
-  for (const v1::Endpoint& endpoint : named.registration().endpoints()) {
+  for (const v1::Endpoint& endpoint : message.registration().endpoints()) {
     registration.endpoints.push_back({endpoint.listener(), endpoint.address()});
   }
-  registration.lane_count = named.registration().lane_count();
-  registration.software_version = named.registration().software_version();
-  registration.rack = named.registration().rack();
-  registration.format_level = named.registration().format_level_max();
+  registration.lane_count = message.registration().lane_count();
+  registration.software_version = message.registration().software_version();
+  registration.rack = message.registration().rack();
+  registration.format_level = message.registration().format_level_max();
   return controller::NodeRequest(std::move(registration));
 }
 
@@ -202,27 +203,25 @@ v1::ReportPlansRequest EncodeNodeReport(const std::string& cluster_id,
                  },
              },
              report.subject);
-  return WithOldForm(std::move(message));
+  return message;
 }
 
-absl::StatusOr<std::vector<controller::NodeReport>> DecodeNodeReports(
-    const v1::ReportPlansRequest& message) {
+absl::StatusOr<controller::NodeReport> DecodeNodeReport(const v1::ReportPlansRequest& message) {
   const std::optional<ReplicaKey> from = LoadKey(message);
   if (!from.has_value()) {
     return absl::InvalidArgumentError(
         "a report must name its sender by a node id of at least 1 and a directory id of 16 bytes");
   }
-  std::vector<controller::NodeReport> reports;
-  for (const v1::ReportPlansRequest& named : WithSubjects(message)) {
-    const int count = named.plans_finished().plans_size();
-    if (static_cast<size_t>(count) > controller::kFinishedPlansMax) {
-      return absl::InvalidArgumentError(absl::StrCat("a report names ", count,
-                                                     " finished reassignments; send at most ",
-                                                     controller::kFinishedPlansMax, " at a time"));
-    }
-    reports.push_back(ReportOf(*from, named));
+  if (message.subject_case() == v1::ReportPlansRequest::SUBJECT_NOT_SET) {
+    return absl::InvalidArgumentError("the report has no subject");
   }
-  return reports;
+  const int count = message.plans_finished().plans_size();
+  if (static_cast<size_t>(count) > controller::kFinishedPlansMax) {
+    return absl::InvalidArgumentError(absl::StrCat("a report names ", count,
+                                                   " finished reassignments; send at most ",
+                                                   controller::kFinishedPlansMax, " at a time"));
+  }
+  return ReportOf(*from, message);
 }
 
 }  // namespace quorum::transport

@@ -33,10 +33,8 @@ controller::ControllerResult DecodeResult(const v1::RegisterBrokerResponse& mess
 v1::ReportPlansRequest EncodeNodeReport(const std::string& cluster_id,
                                         const controller::NodeReport& report);
 
-// Only a message of the old form gives more than one report (old_forms.h). INVALID_ARGUMENT if the
-// message names no valid sender, or has too many entries. The controller checks the entries against
-// its catalog.
-absl::StatusOr<std::vector<controller::NodeReport>> DecodeNodeReports(
-    const v1::ReportPlansRequest& message);
+// INVALID_ARGUMENT if the message has no subject or no valid sender, or has too many entries. The
+// controller checks the entries against its catalog.
+absl::StatusOr<controller::NodeReport> DecodeNodeReport(const v1::ReportPlansRequest& message);
 
 }  // namespace quorum::transport

@@ -21,14 +21,14 @@ void NodeService::DescribeVoterMargin(
 
 void NodeService::ReportPlans(
     const ServedCall<v1::ReportPlansRequest, v1::ReportPlansResponse>& call) {
-  const auto reports = DecodeNodeReports(call.request);
+  const auto report = DecodeNodeReport(call.request);
   if (call.request.cluster_id() != cluster_id_) {
     call.Fail(OtherCluster(cluster_id_));
-  } else if (!reports.ok()) {
+  } else if (!report.ok()) {
     call.Finish(
-        grpc::Status(grpc::StatusCode::INVALID_ARGUMENT, std::string(reports.status().message())));
+        grpc::Status(grpc::StatusCode::INVALID_ARGUMENT, std::string(report.status().message())));
   } else {
-    for (const controller::NodeReport& report : *reports) controller_.TakeReport(report);
+    controller_.TakeReport(*report);
     call.Finish(grpc::Status::OK);
   }
 }

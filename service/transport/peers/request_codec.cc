@@ -11,7 +11,6 @@
 #include "service/rpc/enum_table.h"
 #include "service/rpc/image_id_codec.h"
 #include "service/shard/api/shard_api.h"
-#include "service/transport/peers/old_forms.h"
 #include "service/transport/peers/point_codec.h"
 
 namespace quorum::transport {
@@ -332,7 +331,7 @@ absl::StatusOr<shard::LaneRequest> Decode(const v1::VoteRequest& message,
         return absl::OkStatus();
       });
   if (!status.ok()) return status;
-  if (message.has_start_question() || IsOldStartQuestion(message)) {
+  if (message.has_start_question()) {
     if (!batch.entries.empty())
       return absl::InvalidArgumentError("start_question takes no entries");
     return shard::LaneRequest{std::move(envelope), shard::StartQuestion{}};

@@ -50,13 +50,13 @@ class RegistrationTest : public testing::Test {
     from->set_directory_id(std::string(16, 'n'));
     from->set_incarnation(kLimit - 1);
     for (int i = 0; i < 16; ++i) {
-      v1::Endpoint* endpoint = request.add_endpoints();
+      v1::Endpoint* endpoint = request.mutable_registration()->add_endpoints();
       endpoint->set_listener(std::string(255, 'l'));
       endpoint->set_address(std::string(255, 'a'));
     }
-    request.set_lane_count(16);
-    request.set_format_level_max(UINT32_MAX);
-    request.set_software_version(std::string(255, 'v'));
+    request.mutable_registration()->set_lane_count(16);
+    request.mutable_registration()->set_format_level_max(UINT32_MAX);
+    request.mutable_registration()->set_software_version(std::string(255, 'v'));
     return request;
   }
 
@@ -93,18 +93,18 @@ TEST_F(RegistrationTest, BadReportsOfPlansAreRefusedOrIgnored) {
   largest.set_cluster_id("test");
   largest.set_node_id(9);
   largest.set_directory_id(std::string(16, 'n'));
-  largest.mutable_wanted_lead()->set_topic_id(1);
   for (uint64_t topic = 0; topic < 1'000; ++topic) {
-    v1::ReportPlansRequest::Plan* plan = largest.add_finished();
+    v1::ReportPlansRequest::Plan* plan = largest.mutable_plans_finished()->add_plans();
     plan->set_topic_id(topic);
     plan->set_plan_version(-1);
   }
   EXPECT_EQ(report(largest).code, grpc::StatusCode::OK);
-  std::vector<v1::ReportPlansRequest> wrong(4, largest);
+  std::vector<v1::ReportPlansRequest> wrong(5, largest);
+  wrong[4].clear_subject();
   wrong[0].set_node_id(0);
   wrong[1].set_directory_id("short");
   wrong[2].set_directory_id(std::string(16, '\0'));
-  wrong[3].add_finished();
+  wrong[3].mutable_plans_finished()->add_plans();
   for (const v1::ReportPlansRequest& request : wrong) {
     EXPECT_EQ(report(request).code, grpc::StatusCode::INVALID_ARGUMENT);
   }
@@ -113,33 +113,53 @@ TEST_F(RegistrationTest, BadReportsOfPlansAreRefusedOrIgnored) {
   EXPECT_EQ(Nodes(), 1);
 }
 
+struct BadCase {
+  const char* name;
+  std::function<void(v1::RegisterBrokerRequest&, v1::PeerIdentity&)> change;
+  const char* answer;
+};
+
+std::vector<BadCase> BadDescriptions() {
+  return {
+      {"no subject", [](auto& r, auto&) { r.clear_subject(); }, "\"INVALID_REQUEST\""},
+      {"no endpoint", [](auto& r, auto&) { r.mutable_registration()->clear_endpoints(); },
+       "INVALID_REQUEST"},
+      {"an older program",
+       [](auto& r, auto&) { r.mutable_registration()->clear_format_level_max(); },
+       "UNSUPPORTED_VERSION"},
+      {"a long rack",
+       [](auto& r, auto&) { r.mutable_registration()->set_rack(std::string(256, 'r')); },
+       "INVALID_REQUEST"},
+      {"17 endpoints",
+       [](auto& r, auto&) { r.mutable_registration()->add_endpoints()->set_address("a:1"); },
+       "INVALID_REQUEST"},
+      {"a listener of 256 bytes",
+       [](auto& r, auto&) {
+         r.mutable_registration()->mutable_endpoints(7)->mutable_listener()->append("l");
+       },
+       "INVALID_REQUEST"},
+      {"an address of 256 bytes",
+       [](auto& r, auto&) {
+         r.mutable_registration()->mutable_endpoints(15)->mutable_address()->append("a");
+       },
+       "INVALID_REQUEST"},
+      {"an address of 1 MiB",
+       [](auto& r, auto&) {
+         r.mutable_registration()->mutable_endpoints(0)->mutable_address()->resize(1 << 20, 'a');
+       },
+       "INVALID_REQUEST"},
+      {"a version of 256 bytes",
+       [](auto& r, auto&) { r.mutable_registration()->mutable_software_version()->append("v"); },
+       "INVALID_REQUEST"},
+      {"lane count 0", [](auto& r, auto&) { r.mutable_registration()->set_lane_count(0); },
+       "INCONSISTENT_LANE_COUNT"},
+  };
+}
+
 TEST_F(RegistrationTest, BadRegistrationsAreRefused) {
   ASSERT_TRUE(Await("the node has registered itself",
                     [&] { return Nodes() == 1 ? "" : "the catalog is blank"; }));
-  struct Case {
-    const char* name;
-    std::function<void(v1::RegisterBrokerRequest&, v1::PeerIdentity&)> change;
-    const char* answer;
-  };
-  const std::vector<Case> cases = {
-      {"no endpoint", [](auto& r, auto&) { r.clear_endpoints(); }, "INVALID_REQUEST"},
-      {"an older program", [](auto& r, auto&) { r.clear_format_level_max(); },
-       "UNSUPPORTED_VERSION"},
-      {"a long rack", [](auto& r, auto&) { r.set_rack(std::string(256, 'r')); }, "INVALID_REQUEST"},
-      {"17 endpoints", [](auto& r, auto&) { r.add_endpoints()->set_address("a:1"); },
-       "INVALID_REQUEST"},
-      {"a listener of 256 bytes",
-       [](auto& r, auto&) { r.mutable_endpoints(7)->mutable_listener()->append("l"); },
-       "INVALID_REQUEST"},
-      {"an address of 256 bytes",
-       [](auto& r, auto&) { r.mutable_endpoints(15)->mutable_address()->append("a"); },
-       "INVALID_REQUEST"},
-      {"an address of 1 MiB",
-       [](auto& r, auto&) { r.mutable_endpoints(0)->mutable_address()->resize(1 << 20, 'a'); },
-       "INVALID_REQUEST"},
-      {"a version of 256 bytes", [](auto& r, auto&) { r.mutable_software_version()->append("v"); },
-       "INVALID_REQUEST"},
-      {"lane count 0", [](auto& r, auto&) { r.set_lane_count(0); }, "INCONSISTENT_LANE_COUNT"},
+  std::vector<BadCase> cases = {
       {"no incarnation", [](auto&, auto& from) { from.clear_incarnation(); },
        "\"INVALID_REQUEST\""},
       {"incarnation 0", [](auto&, auto& from) { from.set_incarnation(0); }, "\"INVALID_REQUEST\""},
@@ -154,17 +174,19 @@ TEST_F(RegistrationTest, BadRegistrationsAreRefused) {
       {"another cluster id", [](auto& r, auto&) { r.mutable_envelope()->set_cluster_id("other"); },
        "\"INCONSISTENT_CLUSTER_ID\""},
       {"a node id for a directory id of 15 bytes",
-       [](auto& r, auto&) { r.set_unnamed_directory_id(std::string(15, 'n')); }, "INVALID_REQUEST"},
+       [](auto& r, auto&) { r.mutable_node_id_request()->set_directory_id(std::string(15, 'n')); },
+       "INVALID_REQUEST"},
       {"a node id for another cluster",
        [](auto& r, auto&) {
-         r.set_unnamed_directory_id(std::string(16, 'u'));
+         r.mutable_node_id_request()->set_directory_id(std::string(16, 'u'));
          r.mutable_envelope()->set_cluster_id("other");
        },
        "\"INCONSISTENT_CLUSTER_ID\""},
       {"another directory of a node that lives", [](auto&, auto& from) { from.set_node_id(1); },
        "DUPLICATE_BROKER_REGISTRATION"},
   };
-  for (const Case& c : cases) {
+  for (const BadCase& c : BadDescriptions()) cases.push_back(c);
+  for (const BadCase& c : cases) {
     v1::RegisterBrokerRequest request = Largest();
     c.change(request, *request.mutable_envelope()->mutable_from());
     EXPECT_EQ(Register(request), c.answer) << c.name;

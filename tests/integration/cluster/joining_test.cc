@@ -86,9 +86,10 @@ TEST(JoiningTest, ANodeWithoutAnIdGetsOneOnce) {
   // An earlier start has asked, and has crashed before it stored the answer.
   v1::RegisterBrokerRequest request;
   request.mutable_envelope()->set_cluster_id("test");
-  request.set_unnamed_directory_id(DirectoryId::Parse(first->directory_id())->ToBytes());
-  request.set_lane_count(16);
-  request.set_format_level_max(kFormatLevelMax);
+  v1::RegisterBrokerRequest::NodeIdRequest* asked = request.mutable_node_id_request();
+  asked->set_directory_id(DirectoryId::Parse(first->directory_id())->ToBytes());
+  asked->set_lane_count(16);
+  asked->set_format_level_max(kFormatLevelMax);
   v1::RegisterBrokerResponse response;
   ASSERT_TRUE(Call(*cluster.stubs(1).observer, &v1::ObserverService::Stub::RegisterBroker, request,
                    &response)

@@ -482,11 +482,11 @@ TEST_F(SnapshotsTest, Catalog_AFounderIsKilledInItsRefill_FindsANewLeaderWithout
     from->set_node_id(id);
     from->set_directory_id(std::string(16, static_cast<char>(id)));
     from->set_incarnation(1);
-    request.set_lane_count(16);
-    request.set_format_level_max(kFormatLevelMax);
-    request.add_endpoints()->set_address("127.0.0.1:1");
+    request.mutable_registration()->set_lane_count(16);
+    request.mutable_registration()->set_format_level_max(kFormatLevelMax);
+    request.mutable_registration()->add_endpoints()->set_address("127.0.0.1:1");
     for (int i = 0; i < 15; ++i) {
-      v1::Endpoint* endpoint = request.add_endpoints();
+      v1::Endpoint* endpoint = request.mutable_registration()->add_endpoints();
       endpoint->set_listener(std::string(255, 'b'));
       endpoint->set_address(std::string(255, 'a'));
     }

@@ -1437,7 +1437,10 @@ func (x *LeadResponse_Lost) GetPartitions() []*Holding {
 type LeadResponse_Alive struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The number of the newest heartbeat that is answered.
-	Number        uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// The partition of the group that has lacked an owner for the longest time, once that is 5 s.
+	// Absent otherwise.
+	Unowned       *LeadResponse_Unowned `protobuf:"bytes,2,opt,name=unowned,proto3" json:"unowned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1479,6 +1482,77 @@ func (x *LeadResponse_Alive) GetNumber() uint64 {
 	return 0
 }
 
+func (x *LeadResponse_Alive) GetUnowned() *LeadResponse_Unowned {
+	if x != nil {
+		return x.Unowned
+	}
+	return nil
+}
+
+// A partition that no member owns.
+type LeadResponse_Unowned struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Index of the partition.
+	Partition *uint32 `protobuf:"varint,1,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	// The time for which it has lacked an owner, as far as this coordinator knows.
+	Duration *durationpb.Duration `protobuf:"bytes,2,opt,name=duration,proto3" json:"duration,omitempty"`
+	// Why it has none, for people: the error of its last failed grant, if there was one.
+	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeadResponse_Unowned) Reset() {
+	*x = LeadResponse_Unowned{}
+	mi := &file_quorum_v1_lead_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeadResponse_Unowned) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeadResponse_Unowned) ProtoMessage() {}
+
+func (x *LeadResponse_Unowned) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_lead_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeadResponse_Unowned.ProtoReflect.Descriptor instead.
+func (*LeadResponse_Unowned) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_lead_proto_rawDescGZIP(), []int{2, 6}
+}
+
+func (x *LeadResponse_Unowned) GetPartition() uint32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
+	}
+	return 0
+}
+
+func (x *LeadResponse_Unowned) GetDuration() *durationpb.Duration {
+	if x != nil {
+		return x.Duration
+	}
+	return nil
+}
+
+func (x *LeadResponse_Unowned) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // The ownership of one partition. The record that binds its producer is committed.
 type LeadResponse_Grant_Partition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1504,7 +1578,7 @@ type LeadResponse_Grant_Partition struct {
 
 func (x *LeadResponse_Grant_Partition) Reset() {
 	*x = LeadResponse_Grant_Partition{}
-	mi := &file_quorum_v1_lead_proto_msgTypes[20]
+	mi := &file_quorum_v1_lead_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1516,7 +1590,7 @@ func (x *LeadResponse_Grant_Partition) String() string {
 func (*LeadResponse_Grant_Partition) ProtoMessage() {}
 
 func (x *LeadResponse_Grant_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_lead_proto_msgTypes[20]
+	mi := &file_quorum_v1_lead_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1595,7 +1669,7 @@ type Owners_Member struct {
 
 func (x *Owners_Member) Reset() {
 	*x = Owners_Member{}
-	mi := &file_quorum_v1_lead_proto_msgTypes[21]
+	mi := &file_quorum_v1_lead_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1607,7 +1681,7 @@ func (x *Owners_Member) String() string {
 func (*Owners_Member) ProtoMessage() {}
 
 func (x *Owners_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_lead_proto_msgTypes[21]
+	mi := &file_quorum_v1_lead_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1713,8 +1787,7 @@ const file_quorum_v1_lead_proto_rawDesc = "" +
 	"partitions\x1a\a\n" +
 	"\x05Leave\x1a\b\n" +
 	"\x06ClosedB\x06\n" +
-	"\x04kind\"\x88\n" +
-	"\n" +
+	"\x04kind\"\xcf\v\n" +
 	"\fLeadResponse\x128\n" +
 	"\x06joined\x18\x01 \x01(\v2\x1e.quorum.v1.LeadResponse.JoinedH\x00R\x06joined\x12;\n" +
 	"\astandby\x18\x02 \x01(\v2\x1f.quorum.v1.LeadResponse.StandbyH\x00R\astandby\x125\n" +
@@ -1759,9 +1832,16 @@ const file_quorum_v1_lead_proto_rawDesc = "" +
 	"\x04Lost\x122\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2\x12.quorum.v1.HoldingR\n" +
-	"partitions\x1a\x1f\n" +
+	"partitions\x1aZ\n" +
 	"\x05Alive\x12\x16\n" +
-	"\x06number\x18\x01 \x01(\x04R\x06numberB\x06\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x129\n" +
+	"\aunowned\x18\x02 \x01(\v2\x1f.quorum.v1.LeadResponse.UnownedR\aunowned\x1a\x89\x01\n" +
+	"\aUnowned\x12!\n" +
+	"\tpartition\x18\x01 \x01(\rH\x00R\tpartition\x88\x01\x01\x125\n" +
+	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reasonB\f\n" +
+	"\n" +
+	"_partitionB\x06\n" +
 	"\x04kind\"\xcc\x03\n" +
 	"\x06Owners\x122\n" +
 	"\amembers\x18\x01 \x03(\v2\x18.quorum.v1.Owners.MemberR\amembers\x12\x18\n" +
@@ -1827,7 +1907,7 @@ func file_quorum_v1_lead_proto_rawDescGZIP() []byte {
 	return file_quorum_v1_lead_proto_rawDescData
 }
 
-var file_quorum_v1_lead_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_quorum_v1_lead_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_quorum_v1_lead_proto_goTypes = []any{
 	(*Holding)(nil),                      // 0: quorum.v1.Holding
 	(*LeadRequest)(nil),                  // 1: quorum.v1.LeadRequest
@@ -1849,9 +1929,10 @@ var file_quorum_v1_lead_proto_goTypes = []any{
 	(*LeadResponse_Revoke)(nil),          // 17: quorum.v1.LeadResponse.Revoke
 	(*LeadResponse_Lost)(nil),            // 18: quorum.v1.LeadResponse.Lost
 	(*LeadResponse_Alive)(nil),           // 19: quorum.v1.LeadResponse.Alive
-	(*LeadResponse_Grant_Partition)(nil), // 20: quorum.v1.LeadResponse.Grant.Partition
-	(*Owners_Member)(nil),                // 21: quorum.v1.Owners.Member
-	(*durationpb.Duration)(nil),          // 22: google.protobuf.Duration
+	(*LeadResponse_Unowned)(nil),         // 20: quorum.v1.LeadResponse.Unowned
+	(*LeadResponse_Grant_Partition)(nil), // 21: quorum.v1.LeadResponse.Grant.Partition
+	(*Owners_Member)(nil),                // 22: quorum.v1.Owners.Member
+	(*durationpb.Duration)(nil),          // 23: google.protobuf.Duration
 }
 var file_quorum_v1_lead_proto_depIdxs = []int32{
 	8,  // 0: quorum.v1.LeadRequest.join:type_name -> quorum.v1.LeadRequest.Join
@@ -1866,31 +1947,33 @@ var file_quorum_v1_lead_proto_depIdxs = []int32{
 	17, // 9: quorum.v1.LeadResponse.revoke:type_name -> quorum.v1.LeadResponse.Revoke
 	18, // 10: quorum.v1.LeadResponse.lost:type_name -> quorum.v1.LeadResponse.Lost
 	19, // 11: quorum.v1.LeadResponse.alive:type_name -> quorum.v1.LeadResponse.Alive
-	21, // 12: quorum.v1.Owners.members:type_name -> quorum.v1.Owners.Member
-	22, // 13: quorum.v1.DescribeOwnersRequest.timeout:type_name -> google.protobuf.Duration
+	22, // 12: quorum.v1.Owners.members:type_name -> quorum.v1.Owners.Member
+	23, // 13: quorum.v1.DescribeOwnersRequest.timeout:type_name -> google.protobuf.Duration
 	3,  // 14: quorum.v1.DescribeOwnersResponse.owners:type_name -> quorum.v1.Owners
 	3,  // 15: quorum.v1.WatchOwnersResponse.owners:type_name -> quorum.v1.Owners
 	0,  // 16: quorum.v1.LeadRequest.Join.claims:type_name -> quorum.v1.Holding
 	0,  // 17: quorum.v1.LeadRequest.Release.partitions:type_name -> quorum.v1.Holding
 	0,  // 18: quorum.v1.LeadResponse.Joined.claims:type_name -> quorum.v1.Holding
-	22, // 19: quorum.v1.LeadResponse.Joined.timeout:type_name -> google.protobuf.Duration
-	22, // 20: quorum.v1.LeadResponse.Joined.heartbeat_interval:type_name -> google.protobuf.Duration
-	22, // 21: quorum.v1.LeadResponse.Joined.grace:type_name -> google.protobuf.Duration
-	20, // 22: quorum.v1.LeadResponse.Grant.partitions:type_name -> quorum.v1.LeadResponse.Grant.Partition
+	23, // 19: quorum.v1.LeadResponse.Joined.timeout:type_name -> google.protobuf.Duration
+	23, // 20: quorum.v1.LeadResponse.Joined.heartbeat_interval:type_name -> google.protobuf.Duration
+	23, // 21: quorum.v1.LeadResponse.Joined.grace:type_name -> google.protobuf.Duration
+	21, // 22: quorum.v1.LeadResponse.Grant.partitions:type_name -> quorum.v1.LeadResponse.Grant.Partition
 	0,  // 23: quorum.v1.LeadResponse.Revoke.partitions:type_name -> quorum.v1.Holding
 	0,  // 24: quorum.v1.LeadResponse.Lost.partitions:type_name -> quorum.v1.Holding
-	0,  // 25: quorum.v1.Owners.Member.partitions:type_name -> quorum.v1.Holding
-	1,  // 26: quorum.v1.LeadService.Lead:input_type -> quorum.v1.LeadRequest
-	4,  // 27: quorum.v1.LeadService.DescribeOwners:input_type -> quorum.v1.DescribeOwnersRequest
-	6,  // 28: quorum.v1.LeadService.WatchOwners:input_type -> quorum.v1.WatchOwnersRequest
-	2,  // 29: quorum.v1.LeadService.Lead:output_type -> quorum.v1.LeadResponse
-	5,  // 30: quorum.v1.LeadService.DescribeOwners:output_type -> quorum.v1.DescribeOwnersResponse
-	7,  // 31: quorum.v1.LeadService.WatchOwners:output_type -> quorum.v1.WatchOwnersResponse
-	29, // [29:32] is the sub-list for method output_type
-	26, // [26:29] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	20, // 25: quorum.v1.LeadResponse.Alive.unowned:type_name -> quorum.v1.LeadResponse.Unowned
+	23, // 26: quorum.v1.LeadResponse.Unowned.duration:type_name -> google.protobuf.Duration
+	0,  // 27: quorum.v1.Owners.Member.partitions:type_name -> quorum.v1.Holding
+	1,  // 28: quorum.v1.LeadService.Lead:input_type -> quorum.v1.LeadRequest
+	4,  // 29: quorum.v1.LeadService.DescribeOwners:input_type -> quorum.v1.DescribeOwnersRequest
+	6,  // 30: quorum.v1.LeadService.WatchOwners:input_type -> quorum.v1.WatchOwnersRequest
+	2,  // 31: quorum.v1.LeadService.Lead:output_type -> quorum.v1.LeadResponse
+	5,  // 32: quorum.v1.LeadService.DescribeOwners:output_type -> quorum.v1.DescribeOwnersResponse
+	7,  // 33: quorum.v1.LeadService.WatchOwners:output_type -> quorum.v1.WatchOwnersResponse
+	31, // [31:34] is the sub-list for method output_type
+	28, // [28:31] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_lead_proto_init() }
@@ -1921,13 +2004,14 @@ func file_quorum_v1_lead_proto_init() {
 	file_quorum_v1_lead_proto_msgTypes[8].OneofWrappers = []any{}
 	file_quorum_v1_lead_proto_msgTypes[14].OneofWrappers = []any{}
 	file_quorum_v1_lead_proto_msgTypes[20].OneofWrappers = []any{}
+	file_quorum_v1_lead_proto_msgTypes[21].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_lead_proto_rawDesc), len(file_quorum_v1_lead_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -896,7 +896,9 @@ type TailRequest struct {
 	TopicId *uint64 `protobuf:"varint,16,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
 	// True: the stream begins only when the serving node has every record whose append was
 	// acknowledged before this call. So `latest`, `until_high_watermark` and `caught_up` cover these
-	// records. The node asks the leader for that, even with `no_forward`.
+	// records. The node asks the leader for that, even with `no_forward`. A stream with `latest` or
+	// `until_high_watermark` is linearizable without this field, unless it has `stale_ok` or
+	// `min_offset`.
 	Linearizable bool `protobuf:"varint,17,opt,name=linearizable,proto3" json:"linearizable,omitempty"`
 	// The stream begins only when the serving node has all records below this offset. To read your
 	// own append, name the offset after its last record. Range [0, 2^62).
@@ -1196,7 +1198,7 @@ type TailRequest_MaxRecords struct {
 }
 
 type TailRequest_UntilHighWatermark struct {
-	// At the high watermark that the serving node knew when the stream began. Must be true.
+	// At the high watermark of the time when the stream began. Must be true.
 	UntilHighWatermark bool `protobuf:"varint,7,opt,name=until_high_watermark,json=untilHighWatermark,proto3,oneof"`
 }
 
@@ -1540,9 +1542,10 @@ type ReadRequest struct {
 	// it is larger, as far as it fits into 4 MiB. Absent, or above the server's limit: that limit.
 	// The server caps a page at about 1 MiB.
 	MaxBytes *int64 `protobuf:"varint,8,opt,name=max_bytes,json=maxBytes,proto3,oneof" json:"max_bytes,omitempty"`
-	// True: `high_watermark` covers every record whose append was acknowledged before this call.
+	// True: the read is linearizable even with `stale_ok` or `min_offset`.
 	Linearizable bool `protobuf:"varint,9,opt,name=linearizable,proto3" json:"linearizable,omitempty"`
-	// The node answers only when it has all records below this offset, as in TailRequest.
+	// The node answers only when it has all records below this offset, as in TailRequest. This
+	// bound, even 0, replaces the question to the leader.
 	MinOffset *int64 `protobuf:"varint,10,opt,name=min_offset,json=minOffset,proto3,oneof" json:"min_offset,omitempty"`
 	// True: the answer has `text_records` instead of `batches`.
 	AsText bool `protobuf:"varint,11,opt,name=as_text,json=asText,proto3" json:"as_text,omitempty"`
@@ -1565,8 +1568,11 @@ type ReadRequest struct {
 	// True: the reader can use the offsets of restored records, as in TailRequest. An answer with
 	// such records may then have both `resume_token` and `next_offset`.
 	RestoredOffsets bool `protobuf:"varint,18,opt,name=restored_offsets,json=restoredOffsets,proto3" json:"restored_offsets,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// True: a replica answers from what it has, without asking the leader. The answer may then lack
+	// acknowledged records.
+	StaleOk       bool `protobuf:"varint,19,opt,name=stale_ok,json=staleOk,proto3" json:"stale_ok,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReadRequest) Reset() {
@@ -1734,6 +1740,13 @@ func (x *ReadRequest) GetLastEpoch() int64 {
 func (x *ReadRequest) GetRestoredOffsets() bool {
 	if x != nil {
 		return x.RestoredOffsets
+	}
+	return false
+}
+
+func (x *ReadRequest) GetStaleOk() bool {
+	if x != nil {
+		return x.StaleOk
 	}
 	return false
 }
@@ -4496,7 +4509,7 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"_partition\x1a)\n" +
 	"\bProgress\x12\x1d\n" +
 	"\n" +
-	"open_tails\x18\x01 \x01(\rR\topenTails\"\xfa\x05\n" +
+	"open_tails\x18\x01 \x01(\rR\topenTails\"\x95\x06\n" +
 	"\vReadRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\rH\x01R\tpartition\x88\x01\x01\x12\x18\n" +
@@ -4522,7 +4535,8 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"cluster_id\x18\x10 \x01(\tR\tclusterId\x12\"\n" +
 	"\n" +
 	"last_epoch\x18\x11 \x01(\x03H\bR\tlastEpoch\x88\x01\x01\x12)\n" +
-	"\x10restored_offsets\x18\x12 \x01(\bR\x0frestoredOffsetsB\a\n" +
+	"\x10restored_offsets\x18\x12 \x01(\bR\x0frestoredOffsets\x12\x19\n" +
+	"\bstale_ok\x18\x13 \x01(\bR\astaleOkB\a\n" +
 	"\x05startB\f\n" +
 	"\n" +
 	"_partitionB\r\n" +

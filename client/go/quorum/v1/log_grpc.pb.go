@@ -114,8 +114,11 @@ type LogServiceClient interface {
 	// answers UNIMPLEMENTED: use Tail there.
 	TailMany(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[TailManyRequest, TailManyResponse], error)
 	// Returns committed records of one partition, as many as fit into one answer. The call does not
-	// wait for new records. Any replica answers. No answer is larger than 4 MiB, unless a single
-	// record is.
+	// wait for new records. No answer is larger than 4 MiB, unless a single record is.
+	//
+	// Any replica answers. Without `stale_ok` or `min_offset` the read is linearizable: its
+	// `high_watermark` covers every record whose append was acknowledged before the call. The node
+	// asks the leader for that, even with `no_forward`.
 	//
 	// Errors: those of Tail, and OFFSET_OUT_OF_RANGE if the records were deleted and no snapshot
 	// stands for them.
@@ -369,8 +372,11 @@ type LogServiceServer interface {
 	// answers UNIMPLEMENTED: use Tail there.
 	TailMany(grpc.BidiStreamingServer[TailManyRequest, TailManyResponse]) error
 	// Returns committed records of one partition, as many as fit into one answer. The call does not
-	// wait for new records. Any replica answers. No answer is larger than 4 MiB, unless a single
-	// record is.
+	// wait for new records. No answer is larger than 4 MiB, unless a single record is.
+	//
+	// Any replica answers. Without `stale_ok` or `min_offset` the read is linearizable: its
+	// `high_watermark` covers every record whose append was acknowledged before the call. The node
+	// asks the leader for that, even with `no_forward`.
 	//
 	// Errors: those of Tail, and OFFSET_OUT_OF_RANGE if the records were deleted and no snapshot
 	// stands for them.

@@ -395,11 +395,7 @@ type ReportPlansRequest struct {
 	NodeId int32 `protobuf:"varint,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// The sender's directory id: 16 bytes, big endian, not all zero.
 	DirectoryId []byte `protobuf:"bytes,3,opt,name=directory_id,json=directoryId,proto3" json:"directory_id,omitempty"`
-	// The old form of `plans_finished` and `stranded`. Read only without a `subject`.
-	Finished []*ReportPlansRequest_Plan `protobuf:"bytes,4,rep,name=finished,proto3" json:"finished,omitempty"`
-	// The old form of `lead`. Read only without a `subject`.
-	WantedLead *ReportPlansRequest_Plan `protobuf:"bytes,5,opt,name=wanted_lead,json=wantedLead,proto3" json:"wanted_lead,omitempty"`
-	// Nodes of version 0.1.0 send and read only the old forms, in which an empty report is `alive`.
+	// The report. Required.
 	//
 	// Types that are valid to be assigned to Subject:
 	//
@@ -459,20 +455,6 @@ func (x *ReportPlansRequest) GetNodeId() int32 {
 func (x *ReportPlansRequest) GetDirectoryId() []byte {
 	if x != nil {
 		return x.DirectoryId
-	}
-	return nil
-}
-
-func (x *ReportPlansRequest) GetFinished() []*ReportPlansRequest_Plan {
-	if x != nil {
-		return x.Finished
-	}
-	return nil
-}
-
-func (x *ReportPlansRequest) GetWantedLead() *ReportPlansRequest_Plan {
-	if x != nil {
-		return x.WantedLead
 	}
 	return nil
 }
@@ -1271,15 +1253,12 @@ const file_quorum_v1_node_proto_rawDesc = "" +
 	"\x04live\x18\x03 \x01(\rR\x04live\x12\x12\n" +
 	"\x04weak\x18\x04 \x01(\rR\x04weak\x120\n" +
 	"\bweakness\x18\x05 \x01(\x0e2\x14.quorum.v1.SoundnessR\bweaknessB\t\n" +
-	"\a_age_ms\"\xae\x05\n" +
+	"\a_age_ms\"\xcc\x04\n" +
 	"\x12ReportPlansRequest\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x05R\x06nodeId\x12!\n" +
-	"\fdirectory_id\x18\x03 \x01(\fR\vdirectoryId\x12>\n" +
-	"\bfinished\x18\x04 \x03(\v2\".quorum.v1.ReportPlansRequest.PlanR\bfinished\x12C\n" +
-	"\vwanted_lead\x18\x05 \x01(\v2\".quorum.v1.ReportPlansRequest.PlanR\n" +
-	"wantedLead\x12;\n" +
+	"\fdirectory_id\x18\x03 \x01(\fR\vdirectoryId\x12;\n" +
 	"\x05alive\x18\x06 \x01(\v2#.quorum.v1.ReportPlansRequest.AliveH\x00R\x05alive\x12L\n" +
 	"\x0eplans_finished\x18\a \x01(\v2#.quorum.v1.ReportPlansRequest.PlansH\x00R\rplansFinished\x12@\n" +
 	"\bstranded\x18\b \x01(\v2\".quorum.v1.ReportPlansRequest.PlanH\x00R\bstranded\x128\n" +
@@ -1291,7 +1270,7 @@ const file_quorum_v1_node_proto_rawDesc = "" +
 	"\btopic_id\x18\x01 \x01(\x04R\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\rR\x05index\x12!\n" +
 	"\fplan_version\x18\x03 \x01(\x03R\vplanVersionB\t\n" +
-	"\asubject\"\x15\n" +
+	"\asubjectJ\x04\b\x04\x10\x05J\x04\b\x05\x10\x06R\bfinishedR\vwanted_lead\"\x15\n" +
 	"\x13ReportPlansResponse2\x9e\x02\n" +
 	"\vNodeService\x12[\n" +
 	"\x10ExchangeBindings\x12\".quorum.v1.ExchangeBindingsRequest\x1a#.quorum.v1.ExchangeBindingsResponse\x12d\n" +
@@ -1341,31 +1320,29 @@ var file_quorum_v1_node_proto_depIdxs = []int32{
 	9,  // 2: quorum.v1.ExchangeBindingsResponse.topics:type_name -> quorum.v1.ExchangeBindingsResponse.Topic
 	13, // 3: quorum.v1.DescribeVoterMarginResponse.nodes:type_name -> quorum.v1.DescribeVoterMarginResponse.Node
 	12, // 4: quorum.v1.DescribeVoterMarginResponse.reaches:type_name -> quorum.v1.DescribeVoterMarginResponse.Reach
-	16, // 5: quorum.v1.ReportPlansRequest.finished:type_name -> quorum.v1.ReportPlansRequest.Plan
-	16, // 6: quorum.v1.ReportPlansRequest.wanted_lead:type_name -> quorum.v1.ReportPlansRequest.Plan
-	14, // 7: quorum.v1.ReportPlansRequest.alive:type_name -> quorum.v1.ReportPlansRequest.Alive
-	15, // 8: quorum.v1.ReportPlansRequest.plans_finished:type_name -> quorum.v1.ReportPlansRequest.Plans
-	16, // 9: quorum.v1.ReportPlansRequest.stranded:type_name -> quorum.v1.ReportPlansRequest.Plan
-	16, // 10: quorum.v1.ReportPlansRequest.lead:type_name -> quorum.v1.ReportPlansRequest.Plan
-	8,  // 11: quorum.v1.ExchangeBindingsRequest.Topic.partitions:type_name -> quorum.v1.ExchangeBindingsRequest.Partition
-	0,  // 12: quorum.v1.ExchangeBindingsRequest.Partition.replaces:type_name -> quorum.v1.BoundProducer
-	10, // 13: quorum.v1.ExchangeBindingsResponse.Topic.partitions:type_name -> quorum.v1.ExchangeBindingsResponse.Partition
-	18, // 14: quorum.v1.ExchangeBindingsResponse.Partition.error:type_name -> google.rpc.Status
-	0,  // 15: quorum.v1.ExchangeBindingsResponse.Partition.holder:type_name -> quorum.v1.BoundProducer
-	11, // 16: quorum.v1.ExchangeBindingsResponse.Partition.grant:type_name -> quorum.v1.ExchangeBindingsResponse.Grant
-	19, // 17: quorum.v1.DescribeVoterMarginResponse.Node.weakness:type_name -> quorum.v1.Soundness
-	16, // 18: quorum.v1.ReportPlansRequest.Plans.plans:type_name -> quorum.v1.ReportPlansRequest.Plan
-	1,  // 19: quorum.v1.NodeService.ExchangeBindings:input_type -> quorum.v1.ExchangeBindingsRequest
-	3,  // 20: quorum.v1.NodeService.DescribeVoterMargin:input_type -> quorum.v1.DescribeVoterMarginRequest
-	5,  // 21: quorum.v1.NodeService.ReportPlans:input_type -> quorum.v1.ReportPlansRequest
-	2,  // 22: quorum.v1.NodeService.ExchangeBindings:output_type -> quorum.v1.ExchangeBindingsResponse
-	4,  // 23: quorum.v1.NodeService.DescribeVoterMargin:output_type -> quorum.v1.DescribeVoterMarginResponse
-	6,  // 24: quorum.v1.NodeService.ReportPlans:output_type -> quorum.v1.ReportPlansResponse
-	22, // [22:25] is the sub-list for method output_type
-	19, // [19:22] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	14, // 5: quorum.v1.ReportPlansRequest.alive:type_name -> quorum.v1.ReportPlansRequest.Alive
+	15, // 6: quorum.v1.ReportPlansRequest.plans_finished:type_name -> quorum.v1.ReportPlansRequest.Plans
+	16, // 7: quorum.v1.ReportPlansRequest.stranded:type_name -> quorum.v1.ReportPlansRequest.Plan
+	16, // 8: quorum.v1.ReportPlansRequest.lead:type_name -> quorum.v1.ReportPlansRequest.Plan
+	8,  // 9: quorum.v1.ExchangeBindingsRequest.Topic.partitions:type_name -> quorum.v1.ExchangeBindingsRequest.Partition
+	0,  // 10: quorum.v1.ExchangeBindingsRequest.Partition.replaces:type_name -> quorum.v1.BoundProducer
+	10, // 11: quorum.v1.ExchangeBindingsResponse.Topic.partitions:type_name -> quorum.v1.ExchangeBindingsResponse.Partition
+	18, // 12: quorum.v1.ExchangeBindingsResponse.Partition.error:type_name -> google.rpc.Status
+	0,  // 13: quorum.v1.ExchangeBindingsResponse.Partition.holder:type_name -> quorum.v1.BoundProducer
+	11, // 14: quorum.v1.ExchangeBindingsResponse.Partition.grant:type_name -> quorum.v1.ExchangeBindingsResponse.Grant
+	19, // 15: quorum.v1.DescribeVoterMarginResponse.Node.weakness:type_name -> quorum.v1.Soundness
+	16, // 16: quorum.v1.ReportPlansRequest.Plans.plans:type_name -> quorum.v1.ReportPlansRequest.Plan
+	1,  // 17: quorum.v1.NodeService.ExchangeBindings:input_type -> quorum.v1.ExchangeBindingsRequest
+	3,  // 18: quorum.v1.NodeService.DescribeVoterMargin:input_type -> quorum.v1.DescribeVoterMarginRequest
+	5,  // 19: quorum.v1.NodeService.ReportPlans:input_type -> quorum.v1.ReportPlansRequest
+	2,  // 20: quorum.v1.NodeService.ExchangeBindings:output_type -> quorum.v1.ExchangeBindingsResponse
+	4,  // 21: quorum.v1.NodeService.DescribeVoterMargin:output_type -> quorum.v1.DescribeVoterMarginResponse
+	6,  // 22: quorum.v1.NodeService.ReportPlans:output_type -> quorum.v1.ReportPlansResponse
+	20, // [20:23] is the sub-list for method output_type
+	17, // [17:20] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_node_proto_init() }

@@ -945,28 +945,13 @@ func (x *DiscoverBrokersResponse) GetFounders() []*ReplicaKey {
 	return nil
 }
 
-// One request of a node to the controller. Nodes of version 0.1.0 send and read only the old forms,
-// which a receiver reads only if there is no `subject`.
+// One request of a node to the controller.
 type RegisterBrokerRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Cluster, sender and receiver; the lane is not used. `node_id_request` needs only the cluster
 	// id.
 	Envelope *Envelope `protobuf:"bytes,1,opt,name=envelope,proto3" json:"envelope,omitempty"`
-	// The old form of this field of `registration`.
-	Endpoints []*Endpoint `protobuf:"bytes,2,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
-	// The old form of this field of `registration` and `node_id_request`.
-	LaneCount uint32 `protobuf:"varint,3,opt,name=lane_count,json=laneCount,proto3" json:"lane_count,omitempty"`
-	// The old form of this field of `registration`.
-	SoftwareVersion string `protobuf:"bytes,4,opt,name=software_version,json=softwareVersion,proto3" json:"software_version,omitempty"`
-	// The old form of this field of `registration` and `node_id_request`.
-	FormatLevelMax uint32 `protobuf:"varint,5,opt,name=format_level_max,json=formatLevelMax,proto3" json:"format_level_max,omitempty"`
-	// The old form of `node_id_request.directory_id`.
-	UnnamedDirectoryId []byte `protobuf:"bytes,7,opt,name=unnamed_directory_id,json=unnamedDirectoryId,proto3" json:"unnamed_directory_id,omitempty"`
-	// The old form of this field of `registration`.
-	Rack string `protobuf:"bytes,10,opt,name=rack,proto3" json:"rack,omitempty"`
-	// The old form of `recovery_report`.
-	Recovery *RecoveryReport `protobuf:"bytes,11,opt,name=recovery,proto3" json:"recovery,omitempty"`
-	// The request.
+	// The request. Required.
 	//
 	// Types that are valid to be assigned to Subject:
 	//
@@ -1015,55 +1000,6 @@ func (x *RegisterBrokerRequest) GetEnvelope() *Envelope {
 	return nil
 }
 
-func (x *RegisterBrokerRequest) GetEndpoints() []*Endpoint {
-	if x != nil {
-		return x.Endpoints
-	}
-	return nil
-}
-
-func (x *RegisterBrokerRequest) GetLaneCount() uint32 {
-	if x != nil {
-		return x.LaneCount
-	}
-	return 0
-}
-
-func (x *RegisterBrokerRequest) GetSoftwareVersion() string {
-	if x != nil {
-		return x.SoftwareVersion
-	}
-	return ""
-}
-
-func (x *RegisterBrokerRequest) GetFormatLevelMax() uint32 {
-	if x != nil {
-		return x.FormatLevelMax
-	}
-	return 0
-}
-
-func (x *RegisterBrokerRequest) GetUnnamedDirectoryId() []byte {
-	if x != nil {
-		return x.UnnamedDirectoryId
-	}
-	return nil
-}
-
-func (x *RegisterBrokerRequest) GetRack() string {
-	if x != nil {
-		return x.Rack
-	}
-	return ""
-}
-
-func (x *RegisterBrokerRequest) GetRecovery() *RecoveryReport {
-	if x != nil {
-		return x.Recovery
-	}
-	return nil
-}
-
 func (x *RegisterBrokerRequest) GetSubject() isRegisterBrokerRequest_Subject {
 	if x != nil {
 		return x.Subject
@@ -1108,8 +1044,7 @@ type RegisterBrokerRequest_Registration_ struct {
 }
 
 type RegisterBrokerRequest_NodeIdRequest_ struct {
-	// Asks for a node id, and registers nothing. A repeated request gets the same id. At format
-	// level 0 the error is INVALID_REQUEST.
+	// Asks for a node id, and registers nothing. A repeated request gets the same id.
 	NodeIdRequest *RegisterBrokerRequest_NodeIdRequest `protobuf:"bytes,13,opt,name=node_id_request,json=nodeIdRequest,proto3,oneof"`
 }
 
@@ -3476,18 +3411,9 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\n" +
 	"_leader_idB\x16\n" +
 	"\x14_leader_directory_idB\x0f\n" +
-	"\r_leader_epoch\"\xb5\a\n" +
+	"\r_leader_epoch\"\x8a\x06\n" +
 	"\x15RegisterBrokerRequest\x12/\n" +
-	"\benvelope\x18\x01 \x01(\v2\x13.quorum.v1.EnvelopeR\benvelope\x121\n" +
-	"\tendpoints\x18\x02 \x03(\v2\x13.quorum.v1.EndpointR\tendpoints\x12\x1d\n" +
-	"\n" +
-	"lane_count\x18\x03 \x01(\rR\tlaneCount\x12)\n" +
-	"\x10software_version\x18\x04 \x01(\tR\x0fsoftwareVersion\x12(\n" +
-	"\x10format_level_max\x18\x05 \x01(\rR\x0eformatLevelMax\x120\n" +
-	"\x14unnamed_directory_id\x18\a \x01(\fR\x12unnamedDirectoryId\x12\x12\n" +
-	"\x04rack\x18\n" +
-	" \x01(\tR\x04rack\x125\n" +
-	"\brecovery\x18\v \x01(\v2\x19.quorum.v1.RecoveryReportR\brecovery\x12S\n" +
+	"\benvelope\x18\x01 \x01(\v2\x13.quorum.v1.EnvelopeR\benvelope\x12S\n" +
 	"\fregistration\x18\f \x01(\v2-.quorum.v1.RegisterBrokerRequest.RegistrationH\x00R\fregistration\x12X\n" +
 	"\x0fnode_id_request\x18\r \x01(\v2..quorum.v1.RegisterBrokerRequest.NodeIdRequestH\x00R\rnodeIdRequest\x12D\n" +
 	"\x0frecovery_report\x18\x0e \x01(\v2\x19.quorum.v1.RecoveryReportH\x00R\x0erecoveryReport\x1a\xc9\x01\n" +
@@ -3503,7 +3429,9 @@ const file_quorum_v1_observer_proto_rawDesc = "" +
 	"\n" +
 	"lane_count\x18\x02 \x01(\rR\tlaneCount\x12(\n" +
 	"\x10format_level_max\x18\x03 \x01(\rR\x0eformatLevelMaxB\t\n" +
-	"\asubject\"\x97\x02\n" +
+	"\asubjectJ\x04\b\x02\x10\x06J\x04\b\a\x10\bJ\x04\b\n" +
+	"\x10\vJ\x04\b\v\x10\fR\tendpointsR\n" +
+	"lane_countR\x10software_versionR\x10format_level_maxR\x14unnamed_directory_idR\x04rackR\brecovery\"\x97\x02\n" +
 	"\x0eRecoveryReport\x12)\n" +
 	"\x04lost\x18\x01 \x03(\v2\x15.quorum.v1.ReplicaKeyR\x04lost\x12C\n" +
 	"\n" +
@@ -3637,64 +3565,62 @@ var file_quorum_v1_observer_proto_depIdxs = []int32{
 	31, // 28: quorum.v1.DiscoverBrokersResponse.topics:type_name -> quorum.v1.DiscoverBrokersResponse.Topic
 	37, // 29: quorum.v1.DiscoverBrokersResponse.founders:type_name -> quorum.v1.ReplicaKey
 	36, // 30: quorum.v1.RegisterBrokerRequest.envelope:type_name -> quorum.v1.Envelope
-	40, // 31: quorum.v1.RegisterBrokerRequest.endpoints:type_name -> quorum.v1.Endpoint
-	13, // 32: quorum.v1.RegisterBrokerRequest.recovery:type_name -> quorum.v1.RecoveryReport
-	33, // 33: quorum.v1.RegisterBrokerRequest.registration:type_name -> quorum.v1.RegisterBrokerRequest.Registration
-	34, // 34: quorum.v1.RegisterBrokerRequest.node_id_request:type_name -> quorum.v1.RegisterBrokerRequest.NodeIdRequest
-	13, // 35: quorum.v1.RegisterBrokerRequest.recovery_report:type_name -> quorum.v1.RecoveryReport
-	37, // 36: quorum.v1.RecoveryReport.lost:type_name -> quorum.v1.ReplicaKey
-	35, // 37: quorum.v1.RecoveryReport.partitions:type_name -> quorum.v1.RecoveryReport.Partition
-	38, // 38: quorum.v1.RegisterBrokerResponse.responder:type_name -> quorum.v1.PeerIdentity
-	41, // 39: quorum.v1.RegisterBrokerResponse.error:type_name -> quorum.v1.ErrorCode
-	39, // 40: quorum.v1.RegisterBrokerResponse.node_endpoints:type_name -> quorum.v1.NodeEndpoints
-	0,  // 41: quorum.v1.FetchRequest.Session.disk_room:type_name -> quorum.v1.FetchRequest.Session.DiskRoom
-	17, // 42: quorum.v1.FetchRequest.Topic.partitions:type_name -> quorum.v1.FetchRequest.Partition
-	42, // 43: quorum.v1.FetchRequest.Partition.loading_snapshot:type_name -> quorum.v1.SnapshotId
-	1,  // 44: quorum.v1.FetchRequest.Partition.refill:type_name -> quorum.v1.FetchRequest.Partition.Refill
-	2,  // 45: quorum.v1.FetchRequest.Partition.log_digest:type_name -> quorum.v1.PointDigest
-	43, // 46: quorum.v1.FetchRequest.Partition.held_image:type_name -> quorum.v1.ImageId
-	41, // 47: quorum.v1.FetchResponse.Session.error:type_name -> quorum.v1.ErrorCode
-	21, // 48: quorum.v1.FetchResponse.Topic.partitions:type_name -> quorum.v1.FetchResponse.Partition
-	41, // 49: quorum.v1.FetchResponse.Partition.error:type_name -> quorum.v1.ErrorCode
-	44, // 50: quorum.v1.FetchResponse.Partition.diverging_epoch:type_name -> quorum.v1.EpochEndOffset
-	42, // 51: quorum.v1.FetchResponse.Partition.snapshot_id:type_name -> quorum.v1.SnapshotId
-	45, // 52: quorum.v1.FetchResponse.Partition.records:type_name -> quorum.v1.RecordBatch
-	44, // 53: quorum.v1.FetchResponse.Partition.leader_end:type_name -> quorum.v1.EpochEndOffset
-	2,  // 54: quorum.v1.FetchResponse.Partition.majority_digest:type_name -> quorum.v1.PointDigest
-	44, // 55: quorum.v1.FetchResponse.Partition.from_position:type_name -> quorum.v1.EpochEndOffset
-	23, // 56: quorum.v1.FetchSnapshotRequest.Topic.partitions:type_name -> quorum.v1.FetchSnapshotRequest.Partition
-	42, // 57: quorum.v1.FetchSnapshotRequest.Partition.snapshot_id:type_name -> quorum.v1.SnapshotId
-	43, // 58: quorum.v1.FetchSnapshotRequest.Partition.image:type_name -> quorum.v1.ImageId
-	25, // 59: quorum.v1.FetchSnapshotResponse.Topic.partitions:type_name -> quorum.v1.FetchSnapshotResponse.Partition
-	41, // 60: quorum.v1.FetchSnapshotResponse.Partition.error:type_name -> quorum.v1.ErrorCode
-	42, // 61: quorum.v1.FetchSnapshotResponse.Partition.snapshot_id:type_name -> quorum.v1.SnapshotId
-	38, // 62: quorum.v1.MetadataResponse.Broker.identity:type_name -> quorum.v1.PeerIdentity
-	40, // 63: quorum.v1.MetadataResponse.Broker.endpoints:type_name -> quorum.v1.Endpoint
-	41, // 64: quorum.v1.MetadataResponse.Topic.error:type_name -> quorum.v1.ErrorCode
-	29, // 65: quorum.v1.MetadataResponse.Topic.partitions:type_name -> quorum.v1.MetadataResponse.Partition
-	41, // 66: quorum.v1.MetadataResponse.Partition.error:type_name -> quorum.v1.ErrorCode
-	37, // 67: quorum.v1.MetadataResponse.Partition.replicas:type_name -> quorum.v1.ReplicaKey
-	32, // 68: quorum.v1.DiscoverBrokersResponse.Topic.partitions:type_name -> quorum.v1.DiscoverBrokersResponse.Partition
-	41, // 69: quorum.v1.DiscoverBrokersResponse.Partition.error:type_name -> quorum.v1.ErrorCode
-	40, // 70: quorum.v1.RegisterBrokerRequest.Registration.endpoints:type_name -> quorum.v1.Endpoint
-	37, // 71: quorum.v1.RecoveryReport.Partition.voters:type_name -> quorum.v1.ReplicaKey
-	3,  // 72: quorum.v1.ObserverService.Fetch:input_type -> quorum.v1.FetchRequest
-	3,  // 73: quorum.v1.ObserverService.FetchStream:input_type -> quorum.v1.FetchRequest
-	5,  // 74: quorum.v1.ObserverService.FetchSnapshot:input_type -> quorum.v1.FetchSnapshotRequest
-	7,  // 75: quorum.v1.ObserverService.Metadata:input_type -> quorum.v1.MetadataRequest
-	9,  // 76: quorum.v1.ObserverService.DiscoverBrokers:input_type -> quorum.v1.DiscoverBrokersRequest
-	12, // 77: quorum.v1.ObserverService.RegisterBroker:input_type -> quorum.v1.RegisterBrokerRequest
-	4,  // 78: quorum.v1.ObserverService.Fetch:output_type -> quorum.v1.FetchResponse
-	4,  // 79: quorum.v1.ObserverService.FetchStream:output_type -> quorum.v1.FetchResponse
-	6,  // 80: quorum.v1.ObserverService.FetchSnapshot:output_type -> quorum.v1.FetchSnapshotResponse
-	8,  // 81: quorum.v1.ObserverService.Metadata:output_type -> quorum.v1.MetadataResponse
-	11, // 82: quorum.v1.ObserverService.DiscoverBrokers:output_type -> quorum.v1.DiscoverBrokersResponse
-	14, // 83: quorum.v1.ObserverService.RegisterBroker:output_type -> quorum.v1.RegisterBrokerResponse
-	78, // [78:84] is the sub-list for method output_type
-	72, // [72:78] is the sub-list for method input_type
-	72, // [72:72] is the sub-list for extension type_name
-	72, // [72:72] is the sub-list for extension extendee
-	0,  // [0:72] is the sub-list for field type_name
+	33, // 31: quorum.v1.RegisterBrokerRequest.registration:type_name -> quorum.v1.RegisterBrokerRequest.Registration
+	34, // 32: quorum.v1.RegisterBrokerRequest.node_id_request:type_name -> quorum.v1.RegisterBrokerRequest.NodeIdRequest
+	13, // 33: quorum.v1.RegisterBrokerRequest.recovery_report:type_name -> quorum.v1.RecoveryReport
+	37, // 34: quorum.v1.RecoveryReport.lost:type_name -> quorum.v1.ReplicaKey
+	35, // 35: quorum.v1.RecoveryReport.partitions:type_name -> quorum.v1.RecoveryReport.Partition
+	38, // 36: quorum.v1.RegisterBrokerResponse.responder:type_name -> quorum.v1.PeerIdentity
+	41, // 37: quorum.v1.RegisterBrokerResponse.error:type_name -> quorum.v1.ErrorCode
+	39, // 38: quorum.v1.RegisterBrokerResponse.node_endpoints:type_name -> quorum.v1.NodeEndpoints
+	0,  // 39: quorum.v1.FetchRequest.Session.disk_room:type_name -> quorum.v1.FetchRequest.Session.DiskRoom
+	17, // 40: quorum.v1.FetchRequest.Topic.partitions:type_name -> quorum.v1.FetchRequest.Partition
+	42, // 41: quorum.v1.FetchRequest.Partition.loading_snapshot:type_name -> quorum.v1.SnapshotId
+	1,  // 42: quorum.v1.FetchRequest.Partition.refill:type_name -> quorum.v1.FetchRequest.Partition.Refill
+	2,  // 43: quorum.v1.FetchRequest.Partition.log_digest:type_name -> quorum.v1.PointDigest
+	43, // 44: quorum.v1.FetchRequest.Partition.held_image:type_name -> quorum.v1.ImageId
+	41, // 45: quorum.v1.FetchResponse.Session.error:type_name -> quorum.v1.ErrorCode
+	21, // 46: quorum.v1.FetchResponse.Topic.partitions:type_name -> quorum.v1.FetchResponse.Partition
+	41, // 47: quorum.v1.FetchResponse.Partition.error:type_name -> quorum.v1.ErrorCode
+	44, // 48: quorum.v1.FetchResponse.Partition.diverging_epoch:type_name -> quorum.v1.EpochEndOffset
+	42, // 49: quorum.v1.FetchResponse.Partition.snapshot_id:type_name -> quorum.v1.SnapshotId
+	45, // 50: quorum.v1.FetchResponse.Partition.records:type_name -> quorum.v1.RecordBatch
+	44, // 51: quorum.v1.FetchResponse.Partition.leader_end:type_name -> quorum.v1.EpochEndOffset
+	2,  // 52: quorum.v1.FetchResponse.Partition.majority_digest:type_name -> quorum.v1.PointDigest
+	44, // 53: quorum.v1.FetchResponse.Partition.from_position:type_name -> quorum.v1.EpochEndOffset
+	23, // 54: quorum.v1.FetchSnapshotRequest.Topic.partitions:type_name -> quorum.v1.FetchSnapshotRequest.Partition
+	42, // 55: quorum.v1.FetchSnapshotRequest.Partition.snapshot_id:type_name -> quorum.v1.SnapshotId
+	43, // 56: quorum.v1.FetchSnapshotRequest.Partition.image:type_name -> quorum.v1.ImageId
+	25, // 57: quorum.v1.FetchSnapshotResponse.Topic.partitions:type_name -> quorum.v1.FetchSnapshotResponse.Partition
+	41, // 58: quorum.v1.FetchSnapshotResponse.Partition.error:type_name -> quorum.v1.ErrorCode
+	42, // 59: quorum.v1.FetchSnapshotResponse.Partition.snapshot_id:type_name -> quorum.v1.SnapshotId
+	38, // 60: quorum.v1.MetadataResponse.Broker.identity:type_name -> quorum.v1.PeerIdentity
+	40, // 61: quorum.v1.MetadataResponse.Broker.endpoints:type_name -> quorum.v1.Endpoint
+	41, // 62: quorum.v1.MetadataResponse.Topic.error:type_name -> quorum.v1.ErrorCode
+	29, // 63: quorum.v1.MetadataResponse.Topic.partitions:type_name -> quorum.v1.MetadataResponse.Partition
+	41, // 64: quorum.v1.MetadataResponse.Partition.error:type_name -> quorum.v1.ErrorCode
+	37, // 65: quorum.v1.MetadataResponse.Partition.replicas:type_name -> quorum.v1.ReplicaKey
+	32, // 66: quorum.v1.DiscoverBrokersResponse.Topic.partitions:type_name -> quorum.v1.DiscoverBrokersResponse.Partition
+	41, // 67: quorum.v1.DiscoverBrokersResponse.Partition.error:type_name -> quorum.v1.ErrorCode
+	40, // 68: quorum.v1.RegisterBrokerRequest.Registration.endpoints:type_name -> quorum.v1.Endpoint
+	37, // 69: quorum.v1.RecoveryReport.Partition.voters:type_name -> quorum.v1.ReplicaKey
+	3,  // 70: quorum.v1.ObserverService.Fetch:input_type -> quorum.v1.FetchRequest
+	3,  // 71: quorum.v1.ObserverService.FetchStream:input_type -> quorum.v1.FetchRequest
+	5,  // 72: quorum.v1.ObserverService.FetchSnapshot:input_type -> quorum.v1.FetchSnapshotRequest
+	7,  // 73: quorum.v1.ObserverService.Metadata:input_type -> quorum.v1.MetadataRequest
+	9,  // 74: quorum.v1.ObserverService.DiscoverBrokers:input_type -> quorum.v1.DiscoverBrokersRequest
+	12, // 75: quorum.v1.ObserverService.RegisterBroker:input_type -> quorum.v1.RegisterBrokerRequest
+	4,  // 76: quorum.v1.ObserverService.Fetch:output_type -> quorum.v1.FetchResponse
+	4,  // 77: quorum.v1.ObserverService.FetchStream:output_type -> quorum.v1.FetchResponse
+	6,  // 78: quorum.v1.ObserverService.FetchSnapshot:output_type -> quorum.v1.FetchSnapshotResponse
+	8,  // 79: quorum.v1.ObserverService.Metadata:output_type -> quorum.v1.MetadataResponse
+	11, // 80: quorum.v1.ObserverService.DiscoverBrokers:output_type -> quorum.v1.DiscoverBrokersResponse
+	14, // 81: quorum.v1.ObserverService.RegisterBroker:output_type -> quorum.v1.RegisterBrokerResponse
+	76, // [76:82] is the sub-list for method output_type
+	70, // [70:76] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_observer_proto_init() }

@@ -109,7 +109,7 @@ type isVoteRequest_Subject interface {
 
 type VoteRequest_StartQuestion_ struct {
 	// Asks only whether the start of `envelope.from` counts at the receiver. The request must have
-	// no entries. Nodes of version 0.1.0 ask this by a request without entries alone.
+	// no entries.
 	StartQuestion *VoteRequest_StartQuestion `protobuf:"bytes,3,opt,name=start_question,json=startQuestion,proto3,oneof"`
 }
 

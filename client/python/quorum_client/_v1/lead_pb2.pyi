@@ -136,10 +136,21 @@ class LeadResponse(_message.Message):
         partitions: _containers.RepeatedCompositeFieldContainer[Holding]
         def __init__(self, partitions: _Optional[_Iterable[_Union[Holding, _Mapping]]] = ...) -> None: ...
     class Alive(_message.Message):
-        __slots__ = ("number",)
+        __slots__ = ("number", "unowned")
         NUMBER_FIELD_NUMBER: _ClassVar[int]
+        UNOWNED_FIELD_NUMBER: _ClassVar[int]
         number: int
-        def __init__(self, number: _Optional[int] = ...) -> None: ...
+        unowned: LeadResponse.Unowned
+        def __init__(self, number: _Optional[int] = ..., unowned: _Optional[_Union[LeadResponse.Unowned, _Mapping]] = ...) -> None: ...
+    class Unowned(_message.Message):
+        __slots__ = ("partition", "duration", "reason")
+        PARTITION_FIELD_NUMBER: _ClassVar[int]
+        DURATION_FIELD_NUMBER: _ClassVar[int]
+        REASON_FIELD_NUMBER: _ClassVar[int]
+        partition: int
+        duration: _duration_pb2.Duration
+        reason: str
+        def __init__(self, partition: _Optional[int] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
     JOINED_FIELD_NUMBER: _ClassVar[int]
     STANDBY_FIELD_NUMBER: _ClassVar[int]
     GRANT_FIELD_NUMBER: _ClassVar[int]

@@ -361,7 +361,7 @@ class TailManyResponse(_message.Message):
     def __init__(self, entries: _Optional[_Iterable[_Union[TailManyResponse.Entry, _Mapping]]] = ..., progress: _Optional[_Union[TailManyResponse.Progress, _Mapping]] = ...) -> None: ...
 
 class ReadRequest(_message.Message):
-    __slots__ = ("topic", "partition", "offset", "earliest", "resume_token", "end_offset", "max_records", "max_bytes", "linearizable", "min_offset", "as_text", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "last_epoch", "restored_offsets")
+    __slots__ = ("topic", "partition", "offset", "earliest", "resume_token", "end_offset", "max_records", "max_bytes", "linearizable", "min_offset", "as_text", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "last_epoch", "restored_offsets", "stale_ok")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     OFFSET_FIELD_NUMBER: _ClassVar[int]
@@ -380,6 +380,7 @@ class ReadRequest(_message.Message):
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     LAST_EPOCH_FIELD_NUMBER: _ClassVar[int]
     RESTORED_OFFSETS_FIELD_NUMBER: _ClassVar[int]
+    STALE_OK_FIELD_NUMBER: _ClassVar[int]
     topic: str
     partition: int
     offset: int
@@ -398,7 +399,8 @@ class ReadRequest(_message.Message):
     cluster_id: str
     last_epoch: int
     restored_offsets: bool
-    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., earliest: _Optional[bool] = ..., resume_token: _Optional[bytes] = ..., end_offset: _Optional[int] = ..., max_records: _Optional[int] = ..., max_bytes: _Optional[int] = ..., linearizable: _Optional[bool] = ..., min_offset: _Optional[int] = ..., as_text: _Optional[bool] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., last_epoch: _Optional[int] = ..., restored_offsets: _Optional[bool] = ...) -> None: ...
+    stale_ok: bool
+    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., offset: _Optional[int] = ..., earliest: _Optional[bool] = ..., resume_token: _Optional[bytes] = ..., end_offset: _Optional[int] = ..., max_records: _Optional[int] = ..., max_bytes: _Optional[int] = ..., linearizable: _Optional[bool] = ..., min_offset: _Optional[int] = ..., as_text: _Optional[bool] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., last_epoch: _Optional[int] = ..., restored_offsets: _Optional[bool] = ..., stale_ok: _Optional[bool] = ...) -> None: ...
 
 class ReadResponse(_message.Message):
     __slots__ = ("batches", "text_records", "next_offset", "high_watermark", "topic_id", "as_of", "snapshot_begin", "snapshot_data", "resume_token", "last_epoch")
