@@ -76,7 +76,7 @@ spec:
             - --also-ask=quorum-peers.$(NAMESPACE).svc:7201
             - --founding-mark=quorum-founded
             - --kube-api=https://kubernetes.default.svc:443
-          image: quorum:0.9.0
+          image: quorum:0.10.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -107,7 +107,7 @@ spec:
             - --advertised-address=$(POD_IP):7101
             - --bootstrap=quorum-1.quorum-peers.$(NAMESPACE).svc:7101,quorum-2.quorum-peers.$(NAMESPACE).svc:7101,quorum-3.quorum-peers.$(NAMESPACE).svc:7101
             - --rack=$(RACK)
-          image: quorum:0.9.0
+          image: quorum:0.10.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
