@@ -20,11 +20,6 @@ bool IsPlainInShell(char byte) {
          absl::StrContains("-_.:/@%+=,", byte);
 }
 
-// IsPrintableUtf8 accepts U+061C, which is a mark of direction.
-bool ShowsAsItIs(absl::string_view bytes) {
-  return text::IsPrintableUtf8(bytes) && !absl::StrContains(bytes, "\xd8\x9c");
-}
-
 // True for words of the forms that ShellQuote writes.
 bool HasOnlyShellWords(absl::string_view line) {
   while (!line.empty()) {
@@ -54,7 +49,7 @@ std::string ShellQuote(absl::string_view bytes) {
   if (!bytes.empty() && bytes.front() != '=' && absl::c_all_of(bytes, IsPlainInShell)) {
     return std::string(bytes);
   }
-  if (ShowsAsItIs(bytes)) {
+  if (text::ShowsAsItIs(bytes)) {
     return absl::StrCat("'", absl::StrReplaceAll(bytes, {{"'", "'\\''"}}), "'");
   }
   std::string word = "$'";
@@ -95,7 +90,7 @@ size_t FindSuggestion(absl::string_view message) {
     const absl::string_view before = message.substr(0, start);
     const absl::string_view command = message.substr(start);
     if (!before.empty() && !absl::EndsWith(before, ": ")) continue;
-    if (HasOnlyShellWords(command) && ShowsAsItIs(command)) return start;
+    if (HasOnlyShellWords(command) && text::ShowsAsItIs(command)) return start;
   }
   return message.size();
 }

@@ -1,7 +1,6 @@
 #include "client/quorumctl/cli/terminal_filter.h"
 
 #include <cstddef>
-#include <cstdint>
 #include <string>
 
 #include "absl/strings/match.h"
@@ -19,28 +18,17 @@ bool BeginsWithOwnSequence(absl::string_view bytes) {
   return false;
 }
 
-// Unicode's Bidi_Control characters, and its separators of lines and paragraphs.
-bool ChangesLayout(uint32_t code) {
-  return code == 0x61c || code == 0x200e || code == 0x200f || (code >= 0x2028 && code <= 0x202e) ||
-         (code >= 0x2066 && code <= 0x2069);
-}
-
 // Appends the first character of `bytes` or its escape, and returns its size.
 size_t AppendForTerminal(absl::string_view bytes, TerminalFilter::Content content,
                          std::string* out) {
-  uint32_t code = static_cast<unsigned char>(bytes.front());
-  const size_t size = code < 0x80 ? 1 : code < 0xe0 ? 2 : code < 0xf0 ? 3 : 4;
-  const absl::string_view character = bytes.substr(0, size);
-  if (!text::IsUtf8(character)) {
+  const auto [code, size] = text::FirstCharacter(bytes);
+  if (size == 0) {
     out->append(text::Escaped(bytes.substr(0, 1)));
     return 1;
   }
-  if (size > 1) code &= 0x7fU >> size;
-  for (const char next : character.substr(1))
-    code = code << 6 | (static_cast<unsigned char>(next) & 0x3fU);
-  const bool control =
-      (code < 0x20 && code != '\n' && code != '\t') || (code >= 0x7f && code < 0xa0);
-  if (ChangesLayout(code) || (control && content == TerminalFilter::Content::kJson)) {
+  const absl::string_view character = bytes.substr(0, size);
+  const bool control = text::IsControl(code) && code != '\n' && code != '\t';
+  if (text::ChangesLayout(code) || (control && content == TerminalFilter::Content::kJson)) {
     absl::StrAppend(out, "\\u", absl::Hex(code, absl::kZeroPad4));
   } else if (control &&
              !(content == TerminalFilter::Content::kReport && BeginsWithOwnSequence(bytes))) {

@@ -3,63 +3,30 @@
 #include <algorithm>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 
 namespace quorum::text {
 namespace {
 
 constexpr absl::string_view kUtf8Mark = "\xEF\xBB\xBF";
-constexpr uint32_t kMarkUnit = 0xFEFF;
-constexpr uint32_t kCodePointMax = 0x10FFFF;
-// How much of the beginning of an input decides about its encoding.
-constexpr size_t kSampleBytes = 4096;
 
-uint32_t UnitOf(absl::string_view bytes, bool big_endian) {
-  uint32_t unit = 0;
-  for (size_t i = 0; i < bytes.size(); ++i) {
-    unit = unit << 8 | static_cast<unsigned char>(bytes[big_endian ? i : bytes.size() - 1 - i]);
-  }
-  return unit;
-}
-
-// True if the sample is text in units of `width` bytes. A mark alone is no proof, because binary
-// lines may begin with the same bytes. The line feeds tell them apart: in wide text, each has zero
-// bytes beside it.
-bool IsWideText(absl::string_view sample, size_t width, bool big_endian) {
-  const bool marked =
-      sample.size() >= width && UnitOf(sample.substr(0, width), big_endian) == kMarkUnit;
-  size_t units = 0;
-  size_t ascii = 0;
-  size_t line_feeds = 0;
-  for (size_t at = marked ? width : 0; at + width <= sample.size(); at += width) {
-    const uint32_t unit = UnitOf(sample.substr(at, width), big_endian);
-    const bool control = unit < ' ' && unit != '\t' && unit != '\r' && unit != '\n';
-    if (unit > kCodePointMax || (control && !marked)) return false;
-    ++units;
-    ascii += !control && unit < 0x7F ? 1 : 0;
-    line_feeds += unit == '\n' ? 1 : 0;
-  }
-  const auto line_feed_bytes = static_cast<size_t>(std::count(sample.begin(), sample.end(), '\n'));
-  const bool mostly_ascii = ascii >= 2 && 2 * ascii > units;
-  if (marked) {
-    return line_feeds > 0 || mostly_ascii || (line_feed_bytes == 0 && sample.size() % width == 0);
-  }
-  if (line_feed_bytes == 0) return mostly_ascii;
-  return ascii >= 2 && 2 * line_feeds > line_feed_bytes;
-}
-
-absl::Status CheckEncoding(absl::string_view beginning) {
+// The name of the encoding whose byte order mark begins the input, or null.
+const char* WideEncodingOf(absl::string_view input) {
   // UTF-32 comes first, because its little-endian mark begins with that of UTF-16.
-  for (const size_t width : {size_t{4}, size_t{2}}) {
-    for (const bool big_endian : {false, true}) {
-      if (!IsWideText(beginning.substr(0, kSampleBytes), width, big_endian)) continue;
-      const std::string name = absl::StrCat("UTF-", 8 * width);
-      return absl::FailedPreconditionError(
-          absl::StrCat("the text is ", name, ", not UTF-8; convert it with iconv -f ", name,
-                       big_endian ? "BE" : "LE", " -t UTF-8"));
-    }
+  if (absl::StartsWith(input, {"\xFF\xFE\0\0", 4}) ||
+      absl::StartsWith(input, {"\0\0\xFE\xFF", 4})) {
+    return "UTF-32";
   }
-  return absl::OkStatus();
+  if (absl::StartsWith(input, "\xFF\xFE") || absl::StartsWith(input, "\xFE\xFF")) return "UTF-16";
+  return nullptr;
+}
+
+absl::Status CheckEncoding(absl::string_view input) {
+  const char* const name = WideEncodingOf(input);
+  if (name == nullptr) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the text is ", name, ", not UTF-8; convert it with iconv -f ", name, " -t UTF-8"));
 }
 
 }  // namespace

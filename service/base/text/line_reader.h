@@ -11,7 +11,7 @@
 //   1. A line ends with a line feed, or with the input. Any other byte may be in a line.
 //   2. The reader holds at most one line and one chunk of the source. Its time is linear.
 //   3. No part of a line is returned that a failure has cut short.
-//   4. An input in UTF-16 or UTF-32 is refused before its first line.
+//   4. An input with the byte order mark of UTF-16 or UTF-32 is refused before its first line.
 //
 // Thread: one at a time. Another thread ends a wait with ByteSource::Wake.
 
@@ -50,7 +50,7 @@ class LineReader {
   struct Options {
     // The limit of Line::raw.
     size_t line_bytes_max = size_t{1} << 20;
-    // True: the input may be any bytes, so it is not refused if it looks like UTF-16 or UTF-32.
+    // True: the input may be any bytes, so no byte order mark gets it refused.
     bool binary = false;
   };
 

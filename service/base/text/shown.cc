@@ -7,39 +7,27 @@
 namespace quorum::text {
 namespace {
 
-struct Character {
-  uint32_t code = 0;
-  // 0 if the bytes are not UTF-8.
-  size_t size = 0;
-};
-
-Character FirstCharacter(absl::string_view bytes) {
-  const auto lead = static_cast<unsigned char>(bytes.front());
-  if (lead < 0x80) return {lead, 1};
-  if (lead < 0xc2 || lead > 0xf4) return {};
-  const size_t size = lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
-  if (size > bytes.size()) return {};
-  uint32_t code = lead & (0x7fU >> size);
-  for (size_t i = 1; i < size; ++i) {
-    const auto byte = static_cast<unsigned char>(bytes[i]);
-    if ((byte & 0xc0) != 0x80) return {};
-    code = code << 6 | (byte & 0x3fU);
-  }
-  const bool overlong = (size == 3 && code < 0x800) || (size == 4 && code < 0x10000);
-  const bool surrogate = code >= 0xd800 && code <= 0xdfff;
-  if (overlong || surrogate || code > 0x10ffff) return {};
-  return {code, size};
-}
-
-bool IsControl(uint32_t code) { return code < 0x20 || (code >= 0x7f && code < 0xa0); }
+constexpr uint32_t kArabicLetterMark = 0x61c;
 
 // Special spaces, line separators and marks of direction. The joiners U+200C and U+200D are left
 // out, because some scripts need them.
 bool IsInvisible(uint32_t code) {
-  return code == 0xa0 || code == 0xad || (code >= 0x2000 && code <= 0x200b) || code == 0x200e ||
-         code == 0x200f || (code >= 0x2028 && code <= 0x202f) ||
+  return ChangesLayout(code) || code == 0xa0 || code == 0xad ||
+         (code >= 0x2000 && code <= 0x200b) || code == 0x202f ||
          (code >= 0x205f && code <= 0x206f) || code == 0xfeff;
 }
+
+// Whether the bytes are UTF-8, and each character is `allowed`.
+bool HasOnly(absl::string_view bytes, bool (*allowed)(uint32_t code)) {
+  while (!bytes.empty()) {
+    const Character first = FirstCharacter(bytes);
+    if (first.size == 0 || !allowed(first.code)) return false;
+    bytes.remove_prefix(first.size);
+  }
+  return true;
+}
+
+bool IsVisible(uint32_t code) { return !IsControl(code) && !IsInvisible(code); }
 
 std::string EscapedByte(char byte) {
   switch (byte) {
@@ -70,6 +58,31 @@ void MoveEscaped(absl::string_view* bytes, std::string* out) {
 
 }  // namespace
 
+Character FirstCharacter(absl::string_view bytes) {
+  const auto lead = static_cast<unsigned char>(bytes.front());
+  if (lead < 0x80) return {lead, 1};
+  if (lead < 0xc2 || lead > 0xf4) return {};
+  const size_t size = lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
+  if (size > bytes.size()) return {};
+  uint32_t code = lead & (0x7fU >> size);
+  for (size_t i = 1; i < size; ++i) {
+    const auto byte = static_cast<unsigned char>(bytes[i]);
+    if ((byte & 0xc0) != 0x80) return {};
+    code = code << 6 | (byte & 0x3fU);
+  }
+  const bool overlong = (size == 3 && code < 0x800) || (size == 4 && code < 0x10000);
+  const bool surrogate = code >= 0xd800 && code <= 0xdfff;
+  if (overlong || surrogate || code > 0x10ffff) return {};
+  return {code, size};
+}
+
+bool IsControl(uint32_t code) { return code < 0x20 || (code >= 0x7f && code < 0xa0); }
+
+bool ChangesLayout(uint32_t code) {
+  return code == kArabicLetterMark || code == 0x200e || code == 0x200f ||
+         (code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069);
+}
+
 std::string Escaped(absl::string_view bytes) {
   std::string out;
   while (!bytes.empty()) MoveEscaped(&bytes, &out);
@@ -81,8 +94,7 @@ std::string Shown(absl::string_view bytes) {
   while (!bytes.empty()) {
     if (out.size() >= kShownBytesMax) return out + "...";
     const Character first = FirstCharacter(bytes);
-    // U+061C is a mark of direction too, but names may have it.
-    if (IsInvisible(first.code) || first.code == 0x61c) {
+    if (IsInvisible(first.code)) {
       absl::StrAppend(&out, "\\u", absl::Hex(first.code, absl::kZeroPad4));
       bytes.remove_prefix(first.size);
     } else {
@@ -106,12 +118,9 @@ std::string AsUtf8(absl::string_view bytes) {
 }
 
 bool IsPrintableUtf8(absl::string_view bytes) {
-  while (!bytes.empty()) {
-    const Character first = FirstCharacter(bytes);
-    if (first.size == 0 || IsControl(first.code) || IsInvisible(first.code)) return false;
-    bytes.remove_prefix(first.size);
-  }
-  return true;
+  return HasOnly(bytes, [](uint32_t code) { return IsVisible(code) || code == kArabicLetterMark; });
 }
+
+bool ShowsAsItIs(absl::string_view bytes) { return HasOnly(bytes, IsVisible); }
 
 }  // namespace quorum::text

@@ -2,11 +2,26 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 
 #include "absl/strings/string_view.h"
 
 namespace quorum::text {
+
+struct Character {
+  uint32_t code = 0;
+  // 0 if the bytes are not UTF-8.
+  size_t size = 0;
+};
+
+// Decodes the beginning of `bytes`, which must not be empty.
+Character FirstCharacter(absl::string_view bytes);
+
+bool IsControl(uint32_t code);
+
+// Unicode's marks of direction (Bidi_Control), and its separators of lines and paragraphs.
+bool ChangesLayout(uint32_t code);
 
 // For data, such as a record's value. UTF-8 text stays as it is. Backslashes, control characters
 // and bytes that are not UTF-8 become \\, \n, \r, \t or \xNN.
@@ -25,7 +40,11 @@ bool IsUtf8(absl::string_view bytes);
 std::string AsUtf8(absl::string_view bytes);
 
 // Whether the bytes are UTF-8 without control characters and invisible characters, such as a byte
-// order mark or a no-break space. A plain space is printable.
+// order mark or a no-break space. A plain space is printable, and so is the mark of direction
+// U+061C, which stored names may have.
 bool IsPrintableUtf8(absl::string_view bytes);
+
+// Like IsPrintableUtf8, but false for every mark of direction.
+bool ShowsAsItIs(absl::string_view bytes);
 
 }  // namespace quorum::text

@@ -61,8 +61,8 @@ std::vector<std::string> Parsed(const LineFormat& format, const std::string& inp
 }
 
 TEST(LineParserTest, PlainLines_KeepBlanksEmptyLinesAndAnyBytes) {
-  EXPECT_THAT(Parsed(kPlainLines, "\xFF\xFE\n a \t\n\n \nlast"),
-              ElementsAre("-|\xFF\xFE", "-| a \t", "-|", "-| ", "-|last"));
+  EXPECT_THAT(Parsed(kPlainLines, "\xFF\xFD\n a \t\n\n \nlast"),
+              ElementsAre("-|\xFF\xFD", "-| a \t", "-|", "-| ", "-|last"));
 }
 
 TEST(LineParserTest, FileOfWindows_LosesItsMarkAndReturnsWithOneWarningEach) {
@@ -91,7 +91,7 @@ TEST(LineParserTest, KeepBytes_ChangesAndRefusesNothing) {
   const LineFormat format = {false, "", std::nullopt, /*keep_bytes=*/true};
   EXPECT_THAT(Parsed(format, absl::StrCat(kUtf8Mark, "a\r\n")),
               ElementsAre(absl::StrCat("-|", kUtf8Mark, "a\r")));
-  const std::string wide("a\0b\0\n\0", 6);
+  const std::string wide("\xFF\xFEx\0\n\0", 6);
   EXPECT_EQ(Parsed(format, wide).size(), 2u);
   EXPECT_THAT(Parsed(kPlainLines, wide), ElementsAre(HasSubstr("UTF-16")));
 }

@@ -90,32 +90,26 @@ TEST(LineReaderTest, EndlessLine_IsRefused) {
   EXPECT_THAT(LinesFrom(**zeros), ElementsAre(HasSubstr("line 1 is longer than 1048576 bytes")));
 }
 
-TEST(LineReaderTest, WideText_IsRefusedBeforeItsFirstLine) {
+TEST(LineReaderTest, MarkedWideText_IsRefusedBeforeItsFirstLine) {
   for (const size_t width : {size_t{2}, size_t{4}}) {
     for (const bool big_endian : {false, true}) {
-      const std::string name = "-f UTF-" + std::to_string(8 * width) + (big_endian ? "BE" : "LE");
-      for (const char16_t* text :
-           {u"a=1\r\nb=2\r\n", u"a\n", u"no line feed", u"\u043A\u043B\u044E\u0447\n\u0434\n"}) {
-        for (const char16_t* mark : {u"", u"\uFEFF"}) {
-          EXPECT_THAT(LinesIn(Widened(std::u16string(mark) + text, width, big_endian)),
-                      ElementsAre(HasSubstr(name)));
-        }
+      const std::string advice = "iconv -f UTF-" + std::to_string(8 * width) + " -t UTF-8";
+      for (const char16_t* text : {u"", u"a=1\r\nb=2\r\n", u"no line feed", u"\u4E0A\u4E0A\n"}) {
+        const std::string bytes = Widened(std::u16string(u"\uFEFF") + text, width, big_endian);
+        StringSource source(bytes, 1);
+        EXPECT_THAT(LinesFrom(source), ElementsAre(HasSubstr(advice)));
       }
     }
   }
-  EXPECT_THAT(LinesIn(Widened(u"\uFEFF\u4E0A\u4E0A\n", 2, false)),
-              ElementsAre(HasSubstr("UTF-16")));
-  EXPECT_THAT(LinesIn(WithZeros("a\0\n\0"), {100, /*binary=*/true}),
-              ElementsAre(WithZeros("a\0"), WithZeros("\0")));
+  EXPECT_THAT(LinesIn(WithZeros("\xFF\xFE\n\0"), {100, /*binary=*/true}),
+              ElementsAre("\xFF\xFE", WithZeros("\0")));
 }
 
-TEST(LineReaderTest, BinaryLines_AreNotTakenForWideText) {
-  for (const std::string& line :
-       {WithZeros("\xFF\xFE"), WithZeros("\xFF\xFE raw"), WithZeros("\xFE\xFF\x01"),
-        WithZeros("\xFF\xFE\0"), WithZeros("a\0b"), WithZeros("a\0b\0"), WithZeros("\0"),
-        WithZeros("\0\0\0"), WithZeros("\0\1\2\3"), WithZeros("caf\xE9")}) {
-    EXPECT_THAT(LinesIn(line + "\n"), ElementsAre(line));
-    EXPECT_THAT(LinesIn(line + "\nnext\n"), ElementsAre(line, "next"));
+TEST(LineReaderTest, InputWithoutAMark_CountsAsBytes) {
+  for (const std::string& line : {WithZeros("x\0y\0z\0"), WithZeros("\xFF"), WithZeros("\0\0\xFE"),
+                                  WithZeros("\0\1\2\3"), WithZeros("caf\xE9")}) {
+    EXPECT_THAT(LinesIn(line), ElementsAre(line));
+    EXPECT_THAT(LinesIn(line + "\n\xFF\xFE\n"), ElementsAre(line, "\xFF\xFE"));
   }
 }
 
