@@ -19,12 +19,10 @@ def mirror(keys: Nodes, request: key_pb2.WatchRequest, rows: dict[bytes, bytes])
             rows.clear()
             synced = False
         for entry in message.entries:
-            # A node older than 0.6.0 ignores `binary`, and uses the text fields for UTF-8.
-            key = entry.binary_key or entry.key.encode()
             if entry.deleted:
-                rows.pop(key, None)
+                rows.pop(entry.binary_key, None)
             else:
-                rows[key] = entry.binary_value or entry.value.encode()
+                rows[entry.binary_key] = entry.binary_value
         request.resume_token = message.resume_token
         synced = synced or message.synced
         if message.synced or (synced and message.entries):

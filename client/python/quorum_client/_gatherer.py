@@ -106,17 +106,14 @@ class _Stream:
             self._call = None
 
     async def exchange(self, request: AppendBatchRequest, seconds: float) -> AppendBatchResponse:
-        while self._link.has_append_stream:
+        while True:
             used = self._call is not None and not self._call.done()
             try:
                 return await self._exchange(request, seconds)
             except Failure as failure:
                 self.close()
-                if failure.code is grpc.StatusCode.UNIMPLEMENTED:
-                    self._link.has_append_stream = False
-                elif not (used and failure.reason == "THROTTLED" and failure.proves_refusal):
+                if not (used and failure.reason == "THROTTLED" and failure.proves_refusal):
                     raise
-        return await self._link.unary(APPEND_BATCH, request, seconds)
 
     async def _exchange(self, request: AppendBatchRequest, seconds: float) -> AppendBatchResponse:
         with failures():

@@ -2,10 +2,7 @@
 
 import time
 
-import grpc
-
 from ._attempts import Attempts, Kind
-from ._errors import RefusedError
 from ._link import DESCRIBE_TOPIC, GET
 from ._nodes import Nodes
 from ._partitioner import Partitioner, note_hashed
@@ -35,14 +32,8 @@ async def get(
         # The number of partitions is valid only for this id.
         request.topic_id = described.topic_id
     request.partition = check_partition(partition)
-    try:
-        attempts = Attempts(Kind.READ, timeout, deadline, large_response=True)
-        state = await nodes.call(GET, request, attempts, lambda answer: _state_of(request, answer))
-    except RefusedError as error:
-        if error.code is not grpc.StatusCode.UNIMPLEMENTED:
-            raise
-        text = "get needs nodes of 0.4.0 or later; upgrade them, or use a table"
-        raise RefusedError(text, error.code) from None
+    attempts = Attempts(Kind.READ, timeout, deadline, large_response=True)
+    state = await nodes.call(GET, request, attempts, lambda answer: _state_of(request, answer))
     if partitioner is not None:
         note_hashed(state, partitioner)
     return state

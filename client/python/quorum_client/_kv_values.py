@@ -63,18 +63,9 @@ class Changes:
     keys: list[bytes]
 
 
-def key_of(entry: KeyEntry) -> bytes:
-    """A node older than 0.6.0 ignores `binary`, and uses the text field for all that is UTF-8."""
-    return entry.binary_key or entry.key.encode()
-
-
-def value_of(entry: KeyEntry) -> bytes:
-    return entry.binary_value or entry.value.encode()
-
-
 def entry_of(entry: KeyEntry) -> Entry:
     ttl = entry.ttl.ToNanoseconds() / 1e9 or None
-    return Entry(key_of(entry), value_of(entry), entry.version, entry.partition,
+    return Entry(entry.binary_key, entry.binary_value, entry.version, entry.partition,
                  entry.leader_epoch, entry.offset, ttl)
 
 

@@ -204,8 +204,6 @@ class Link:
         self.silent = False
         self.silence_seconds = SILENCE_SECONDS
         self.waits: set[_Wait] = set()
-        # False after the node has answered that it is too old for AppendStream.
-        self.has_append_stream = True
         self._credentials = credentials
         self._open_channel: grpc.aio.Channel | None = credentials.dial(address, _OPTIONS)
         self._made_at = time.monotonic()

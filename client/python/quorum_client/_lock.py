@@ -142,11 +142,10 @@ class LockCore:
     async def acquire(self) -> Entry:
         """Returns the first write that is known to have committed."""
         turn = self._turn = Turn(self._kv, self.key, self._give_up_at - time.monotonic())
-        grant = None
         try:
             grant = await self._compete(turn)
         finally:
-            turn.end_wait(acquired=grant is not None)
+            turn.end()
         self._kv.adopt(self)
         self._renewer = asyncio.create_task(self._keep())
         return grant
@@ -184,11 +183,7 @@ class LockCore:
         self._end()
         # A cancellation of this wait does not reach the task.
         _Cleanup(self._kv, deletion := asyncio.create_task(self._delete()))
-        try:
-            await asyncio.wait([deletion], timeout=None if self._renewer else _CLEANUP_WAIT_SECONDS)
-        finally:
-            if self._turn is not None:
-                self._turn.end()
+        await asyncio.wait([deletion], timeout=None if self._renewer else _CLEANUP_WAIT_SECONDS)
 
     async def _delete(self) -> None:
         left = self._lease_left() if self._renewer else self._ttl

@@ -90,7 +90,7 @@ class KV:
         ConflictError: A condition was false, so nothing was written.
         RefusedError: Nothing was written, for another reason.
         UnknownOutcomeError: The write may have committed, or may still commit. One lost node causes
-            this only with `if_value` or `if_absent`, or with nodes older than 0.6.0.
+            this only with `if_value` or `if_absent`.
     """
 
     def __init__(self, core: KVCore, thread: LoopThread) -> None:

@@ -149,8 +149,8 @@ def explain_reset(reset: Reset) -> str:
         return f"no longer has the records below offset {reset.offset}"
     return (
         f"was restored, and continues at offset {reset.offset}; a reader starts among restored "
-        "records only with the restored topic's id in its position, not before the first of them, "
-        "and with nodes of 0.8.0 or later"
+        "records only with the restored topic's id in its position, and not before the first of "
+        "them"
     )
 
 

@@ -11,7 +11,7 @@ from ._attempts import ENDLESS_SECONDS, Attempts, Kind
 from ._duplex import Duplex
 from ._errors import Failure, RefusedError
 from ._fork import check_process
-from ._kv_values import Changes, key_of, value_of
+from ._kv_values import Changes
 from ._link import WATCH
 from ._nodes import Nodes
 from ._patience import Patience
@@ -52,7 +52,7 @@ class _Mirror(Mapping[bytes, bytes]):
         if message.reset:
             self.pending, self._bytes = dict.fromkeys(self._rows), 0
         for entry in message.entries:
-            key, value = key_of(entry), None if entry.deleted else value_of(entry)
+            key, value = entry.binary_key, None if entry.deleted else entry.binary_value
             shown = self._rows.get(key)
             self._bytes += row_bytes(key, value) - row_bytes(key, self.pending.pop(key, shown))
             if value != shown:

@@ -32,11 +32,9 @@ class GetTest(Scripted):
 
     def test_it_stops_at_an_error_that_lasts(self) -> None:
         client = self.connect()
-        self.node.gets += [fail("UNAVAILABLE"), fail("FAILED_PRECONDITION", "SCAN_LIMIT_EXCEEDED"),
-                           fail("UNIMPLEMENTED")]
+        self.node.gets += [fail("UNAVAILABLE"), fail("FAILED_PRECONDITION", "SCAN_LIMIT_EXCEEDED")]
         self.assertRaisesRegex(RefusedError, "SCAN_LIMIT_EXCEEDED", client.get, "t", "k")
-        self.assertRaisesRegex(RefusedError, "needs nodes of 0.4.0", client.get, "t", "k")
-        self.assertEqual(len(self.node.get_requests), 3)
+        self.assertEqual(len(self.node.get_requests), 2)
 
     def test_it_warns_once_if_an_open_producer_hashes_with_an_older_count(self) -> None:
         client = self.connect()

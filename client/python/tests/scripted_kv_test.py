@@ -23,7 +23,7 @@ from support import WAIT, until
 
 LOST = fail("UNAVAILABLE")
 FALSE = refuse("CONDITION_FAILED", "ABORTED", condition="0")
-OLD_NODE = fail("UNIMPLEMENTED")
+UNSERVED = fail("UNIMPLEMENTED")
 TTL = 6000
 
 
@@ -36,7 +36,8 @@ def duplicate(context):
 
 
 def entries(**values):
-    return [{"key": key, "value": value, "deleted": value is None} for key, value in values.items()]
+    return [{"binary_key": key.encode(), "binary_value": (value or "").encode(),
+             "deleted": value is None} for key, value in values.items()]
 
 
 def state(**values):
@@ -72,7 +73,7 @@ class WriteTest(WithKV):
 
     def test_after_an_unknown_attempt_only_a_false_condition_is_a_refusal(self):
         for counter, last in enumerate([
-            FALSE, OLD_NODE, refuse("TOPIC_REPLACED"), refuse("PRODUCER_FENCED"),
+            FALSE, UNSERVED, refuse("TOPIC_REPLACED"), refuse("PRODUCER_FENCED"),
             refuse("QUOTA_EXCEEDED"), fail("UNAVAILABLE", "COMMIT_UNKNOWN", final="true"),
         ], 1):
             self.node.writes += [LOST, refuse("THROTTLED"), last]
@@ -93,7 +94,7 @@ class WriteTest(WithKV):
         self.assertEqual(self.stamps(), [(1, 1, False), (1, 2, False), (2, 1, False)])
 
     def test_a_write_without_a_stamp_is_not_repeated(self):
-        self.node.writes += [OLD_NODE, ok, OLD_NODE, LOST]
+        self.node.writes += [UNSERVED, ok, UNSERVED, LOST]
         self.kv.put("k", "v")
         self.assertRaises(UnknownOutcomeError, self.kv.put, "k", "v")
         self.assertEqual(self.stamps(), [(1, 1, False), None, (1, 2, False), None])
@@ -358,11 +359,11 @@ class LockTest(WithKV):
         self.assertEqual(self.sent(), "acquire commit commit release")
 
     def test_the_release_finds_a_loss_unless_it_was_repeated(self):
-        for answers in ([FALSE], [OLD_NODE, FALSE]):
+        for answers in ([FALSE], [UNSERVED, FALSE]):
             self.node.writes += [ok, *answers]
             self.assertRaises(LockLostError, self.lock)
         final = fail("UNAVAILABLE", "COMMIT_UNKNOWN", final="true")
-        for answers in ([duplicate, FALSE], [LOST, final, FALSE], [OLD_NODE, LOST, FALSE]):
+        for answers in ([duplicate, FALSE], [LOST, final, FALSE], [UNSERVED, LOST, FALSE]):
             self.node.writes += [ok, *answers]
             self.lock()
             self.assertFalse(self.node.writes)

@@ -138,7 +138,6 @@ class ScriptedNode:
         self.turn_requests: list[turn_pb2.AwaitTurnRequest] = []
         self.histories: collections.deque[Step] = collections.deque()
         self.deletions = 0
-        self.has_stream = True
         # The method and the entries of each request.
         self.requests: list[tuple[str, list[Any]]] = []
         self.tail_requests: list[log_pb2.TailRequest] = []
@@ -292,8 +291,6 @@ class ScriptedNode:
     def _stream(self, requests: Iterator[bytes], context: Any) -> Iterator[bytes]:
         self.streams += 1
         for data in requests:
-            if not self.has_stream:
-                fail("UNIMPLEMENTED")(context)
             yield self._append(data, context, "AppendStream")
 
     def _tail(self, data: bytes, context: Any) -> Iterator[bytes]:

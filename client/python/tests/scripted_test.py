@@ -103,12 +103,6 @@ class ProducerTest(Scripted):
         self.assertEqual(values, [b"a", b"cd", b"e", b"f", b"g"])
         self.assertEqual({method for method, _ in self.node.requests[1:]}, {"AppendStream"})
 
-    def test_an_older_node_gets_append_batch(self) -> None:
-        self.node.has_stream = False
-        producer = self.connect().producer()
-        self.assertEqual([producer.append("t", "a", partition=0).offset for _ in "abc"], [0, 1, 2])
-        self.assertEqual((self.node.streams, len(self.node.requests)), (1, 3))
-
     @mock.patch("quorum_client._gatherer._IDLE_SECONDS", WAIT)
     def test_a_stream_that_the_node_ends_is_replaced_at_once(self) -> None:
         producer = self.connect().producer()

@@ -7,7 +7,7 @@ from unittest import mock
 
 import case_report
 from quorum_client import ConflictError, RefusedError, aio, key_pb2
-from scripted_kv_test import FALSE, LOST, OLD_NODE, TTL, WithKV, entries, ok, state
+from scripted_kv_test import FALSE, LOST, TTL, UNSERVED, WithKV, entries, state
 from scripted_node import Hold, refuse
 from support import WAIT, until
 
@@ -24,8 +24,6 @@ class TurnsTest(WithKV):
         self.enterContext(mock.patch("quorum_client._turns.time", clock))
         self.enterContext(mock.patch("quorum_client._turns._ANSWER_SECONDS", WAIT))
         self.enterContext(mock.patch("quorum_client._turns._FALLBACK_SECONDS", 10 * WAIT))
-        self.enterContext(mock.patch("quorum_client._turns._ROUND_SECONDS", 100 * WAIT))
-        self.enterContext(mock.patch("quorum_client._turns._RACED_ROUND_SECONDS", 50 * WAIT))
 
     def skip(self, seconds):
         self.skipped += seconds
@@ -44,7 +42,7 @@ class TurnsTest(WithKV):
     def test_a_free_lock_costs_one_write_and_leaves_no_line(self):
         self.lock()
         self.assertEqual((self.acquires(), self.node.turn_requests), ("yield", []))
-        until("the line is gone", lambda: not self.kv._core.lines.by_lock)
+        self.assertEqual(self.kv._core.lines.by_lock, {})
 
     def test_a_waiter_keeps_its_place_through_timeouts_elections_and_lost_races(self):
         self.node.writes += [FALSE, FALSE, LOST, FALSE]
@@ -107,7 +105,7 @@ class TurnsTest(WithKV):
         self.assertEqual((self.acquires(), self.node.turn_requests), ("yield take", []))
 
     def test_without_the_queue_a_client_watches_and_sends_no_turn_for_a_while(self):
-        for error in (OLD_NODE, refuse("THROTTLED", "RESOURCE_EXHAUSTED"), refuse("ACCESS_DENIED")):
+        for error in (UNSERVED, refuse("THROTTLED", "RESOURCE_EXHAUSTED"), refuse("ACCESS_DENIED")):
             self.node.writes += [FALSE, FALSE]
             self.node.turns.append(error)
             self.node.key_watches.append([state(k="x"), {"entries": entries(k=None)}])
@@ -127,63 +125,12 @@ class TurnsTest(WithKV):
         self.node.turns.append(gone)
         self.assertRaisesRegex(RefusedError, "UNKNOWN_TOPIC", self.lock)
 
-    def rest(self, *steps):
-        """Returns a call that rests, and the Hold that keeps back the last step of its watch."""
-        self.node.key_watches.append([*steps[:-1], held := Hold(), steps[-1]])
-        call = self.pool.submit(self.lock)
-        self.assertTrue(held.reached.wait(WAIT))
-        self.assertRaises(TimeoutError, call.result, 0.5)
-        return call, held
-
-    def end_round_after_a_race(self):
-        self.node.writes += [FALSE, FALSE, ok]
-        self.node.turns.append(OLD_NODE)
-        self.node.key_watches.append([state()])
-        self.lock()
-        self.lock()
-        self.assertEqual(self.acquires(), "yield none none none")
-        self.assertEqual(len(self.node.watch_requests), 1)
-        self.skip(51 * WAIT)
-        self.kv._core.lines.fallback_until = float("inf")
-
-    @mock.patch("quorum_client._turns._OWN_GAP_SECONDS", 10 * WAIT)
-    def test_after_its_round_a_client_rests_until_the_key_stays_absent(self):
-        self.end_round_after_a_race()
-        freed, taken = {"entries": entries(k=None)}, {"entries": entries(k="y")}
-        with mock.patch("quorum_client._turns._GAP_SECONDS", 10 * WAIT):
-            call, held = self.rest(state(k="x"), freed, taken, freed)
-            self.lock(wait=False)
-            self.assertEqual(self.acquires(), "none")
-        held.go.set()
-        call.result(WAIT)
-
-    @mock.patch.multiple("quorum_client._turns", _OWN_GAP_SECONDS=10 * WAIT, _REST_HOLDERS_MAX=2,
-                         _REST_SECONDS_MAX=5 * WAIT)
-    def test_a_rest_ends_after_enough_holders_and_time_if_others_leave_no_gap(self):
-        self.end_round_after_a_race()
-        call, held = self.rest(state(k="a"), *({"entries": entries(k=one)} for one in "bcde"))
-        self.skip(5 * WAIT)
-        held.go.set()
-        call.result(WAIT)
-
-    @mock.patch.multiple("quorum_client._turns", _OWN_GAP_SECONDS=WAIT, _AWAIT_SECONDS=WAIT)
-    def test_after_a_round_a_lone_client_asks_for_the_queue_and_rests_if_there_is_none(self):
-        self.lock()
-        self.skip(101 * WAIT)
-        self.lock()
-        self.lock()
-        self.assertEqual((self.acquires(), len(self.node.turn_requests)), ("yield take yield", 1))
-        self.skip(101 * WAIT)
-        self.node.turns.append(OLD_NODE)
-        # The watch never answers, which must not keep the client from a free lock.
-        with mock.patch("quorum_client._turns._OWN_GAP_SECONDS", 0.3):
-            began = time.monotonic()
+    def test_a_client_that_meets_no_holder_neither_queues_nor_watches(self):
+        for _ in range(3):
             self.lock()
-        self.assertGreaterEqual(time.monotonic() - began, 0.29)
-        self.skip(51 * WAIT)
-        self.kv._core.lines.fallback_until = float("inf")
-        self.lock()
-        self.assertEqual(self.acquires(), "none none")
+            self.skip(100 * WAIT)
+        self.assertEqual(self.acquires(), "yield yield yield")
+        self.assertEqual((self.node.turn_requests, self.node.watch_requests), ([], []))
 
 
 if __name__ == "__main__":
