@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Self
 
 from ._kv import KVCore
-from ._kv_values import Changes, Condition, Entry, Put, conditions_of
+from ._kv_values import UNSET, Changes, Condition, Entry, Put, Unset, conditions_of
 from ._lock import TTL_SECONDS, LockBase, LockCore, checked_result
 from ._nodes import Result
 from ._rows import TABLE_BYTES
@@ -87,18 +87,22 @@ class KV:
         value: Data,
         *,
         ttl: float | None = None,
-        if_version: str | None = None,
-        if_value: Data | None = None,
+        if_version: str | Unset | None = UNSET,
+        if_value: Data | Unset | None = UNSET,
         if_absent: bool = False,
     ) -> Entry:
-        """Sets a key, under at most one condition. It expires after `ttl` seconds."""
+        """Sets a key, under at most one condition. As a version or value, None means absent."""
         conditions = conditions_of(key, if_version, if_value, if_absent)
         return (await self.txn(conditions=conditions, puts=[Put(key, value, ttl)]))[0]
 
     async def delete(
-        self, key: Data, *, if_version: str | None = None, if_value: Data | None = None
+        self,
+        key: Data,
+        *,
+        if_version: str | Unset | None = UNSET,
+        if_value: Data | Unset | None = UNSET,
     ) -> Entry:
-        """Deletes a key. Without a condition, this also succeeds if the key is absent."""
+        """Deletes a key, under a condition as in `put`. Without one, the key may be absent."""
         conditions = conditions_of(key, if_version, if_value, False)
         return (await self.txn(conditions=conditions, deletes=[key]))[0]
 

@@ -1,13 +1,27 @@
 """The values of `KV`, and their messages."""
 
+import enum
 import math
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
+from typing import Final
 
 from ._v1.key_pb2 import KeyEntry, TxnRequest
 from ._values import Data, check_flag, check_text, check_type, check_wait, to_bytes
 
 _TTL_SECONDS_MAX = 24 * 3600
+
+
+class Unset(enum.Enum):
+    """The default of a condition's options. None cannot be that, because it means an absent key."""
+
+    UNSET = enum.auto()
+
+    def __repr__(self) -> str:
+        return "<unset>"
+
+
+UNSET: Final = Unset.UNSET
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,11 +46,11 @@ class Entry:
 
 @dataclass(frozen=True, slots=True)
 class Condition:
-    """A condition of a `txn`. It needs exactly one of the three options."""
+    """A condition of a `txn`. It needs one of the three options, as in `KV.put`."""
 
     key: Data
-    if_version: str | None = field(default=None, kw_only=True)
-    if_value: Data | None = field(default=None, kw_only=True)
+    if_version: str | Unset | None = field(default=UNSET, kw_only=True)
+    if_value: Data | Unset | None = field(default=UNSET, kw_only=True)
     if_absent: bool = field(default=False, kw_only=True)
 
 
@@ -76,9 +90,9 @@ def check_ttl(ttl: float) -> float:
 
 
 def conditions_of(
-    key: Data, if_version: str | None, if_value: Data | None, if_absent: bool
+    key: Data, if_version: str | Unset | None, if_value: Data | Unset | None, if_absent: bool
 ) -> list[Condition]:
-    if if_version is None and if_value is None and not if_absent:
+    if if_version is UNSET and if_value is UNSET and not if_absent:
         return []
     return [Condition(key, if_version=if_version, if_value=if_value, if_absent=if_absent)]
 
@@ -86,15 +100,20 @@ def conditions_of(
 def _encode_condition(condition: Condition) -> TxnRequest.Condition:
     check_type("a condition", condition, Condition)
     version, value = condition.if_version, condition.if_value
-    absent = check_flag("if_absent", condition.if_absent)
-    if (version is not None) + (value is not None) + absent != 1:
-        raise ValueError("a condition takes exactly one of if_version, if_value and if_absent")
-    return TxnRequest.Condition(
-        binary_key=to_bytes("key", condition.key),
-        if_version=None if version is None else check_text("if_version", version),
-        if_binary_value=None if value is None else to_bytes("if_value", value),
-        if_absent=absent or None,
-    )
+    encoded = TxnRequest.Condition(binary_key=to_bytes("key", condition.key))
+    kinds = 0
+    if check_flag("if_absent", condition.if_absent) or version in (None, "") or value is None:
+        encoded.if_absent, kinds = True, kinds + 1
+    if version is not UNSET and version not in (None, ""):
+        encoded.if_version, kinds = check_text("if_version", version), kinds + 1
+    if value is not UNSET and value is not None:
+        encoded.if_binary_value, kinds = to_bytes("if_value", value), kinds + 1
+    if kinds != 1:
+        raise ValueError(
+            "a condition takes exactly one of if_version, if_value and if_absent; None means that "
+            "the key is absent, so leave out the others"
+        )
+    return encoded
 
 
 def _encode_put(put: Put) -> TxnRequest.Put:

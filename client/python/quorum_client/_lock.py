@@ -52,13 +52,12 @@ _LOCK_IS_GONE = {"CONDITION_FAILED", *_TOPIC_IS_GONE}
 
 
 def checked_result(result: Result) -> Result:
-    """Warns of work that the function has only prepared. It may be meant, so it is no error."""
+    """Refuses work that the function has only prepared."""
     if inspect.isgenerator(result) or inspect.iscoroutine(result) or inspect.isasyncgen(result):
-        _LOG.warning(
-            "the function of a lock has returned the %s %s, which will run without the lock; "
-            "finish the work inside the function",
-            type(result).__name__,
-            result.__qualname__,
+        raise TypeError(
+            f"the function of a lock has returned the {type(result).__name__} "
+            f"{result.__qualname__}, which would run without the lock; finish the work inside the "
+            "function"
         )
     return result
 

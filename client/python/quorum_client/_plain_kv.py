@@ -9,7 +9,7 @@ from typing import Self
 
 from ._attempts import ENDLESS_SECONDS
 from ._kv import KVCore
-from ._kv_values import Changes, Condition, Entry, Put, conditions_of
+from ._kv_values import UNSET, Changes, Condition, Entry, Put, Unset, conditions_of
 from ._lock import TTL_SECONDS, LockBase, LockCore, checked_result
 from ._rows import TABLE_BYTES
 from ._thread import LoopThread, Result
@@ -114,25 +114,30 @@ class KV:
         value: Data,
         *,
         ttl: float | None = None,
-        if_version: str | None = None,
-        if_value: Data | None = None,
+        if_version: str | Unset | None = UNSET,
+        if_value: Data | Unset | None = UNSET,
         if_absent: bool = False,
     ) -> Entry:
-        """Sets a key, under at most one condition. None is no condition, and does not mean absent.
-
-        Returns the new entry with its value, for later conditions.
+        """Sets a key, under at most one condition. Returns the new entry, for later conditions.
 
         Args:
             ttl: The server deletes the key after so many seconds, unless it is written again. The
                 topic needs key.leases=true. None makes the key permanent.
+            if_version: The key must have this version. None or "": it must be absent.
+            if_value: The key must have this value, which is not empty. None: it must be absent.
+            if_absent: True: the key must be absent.
         """
         conditions = conditions_of(key, if_version, if_value, if_absent)
         return self.txn(conditions=conditions, puts=[Put(key, value, ttl)])[0]
 
     def delete(
-        self, key: Data, *, if_version: str | None = None, if_value: Data | None = None
+        self,
+        key: Data,
+        *,
+        if_version: str | Unset | None = UNSET,
+        if_value: Data | Unset | None = UNSET,
     ) -> Entry:
-        """Deletes a key. Without a condition, this also succeeds if the key is absent."""
+        """Deletes a key, under a condition as in `put`. Without one, the key may be absent."""
         conditions = conditions_of(key, if_version, if_value, False)
         return self.txn(conditions=conditions, deletes=[key])[0]
 
@@ -175,7 +180,7 @@ class KV:
         Nothing can interrupt a thread, so the function must check `lock.held` or `lock.wait`. The
         topic needs key.leases=true. The lock is not reentrant. Waiters get it in their order, but a
         call that does not wait, or has under 0.5 s left, takes a free lock ahead of them.
-        A returned generator or coroutine would run after the release, so it causes a warning.
+        A returned generator or coroutine would run after the release, so it is a TypeError.
 
         Args:
             ttl: The lock outlives a dead holder by so many seconds. 15 outlast a failover.

@@ -43,6 +43,22 @@ class KVTest(unittest.TestCase):
         listed = [(one.key, one.value) for one in self.kv.list("p/", keys_only=True)]
         self.assertEqual(listed, [(key, b"") for key in keys])
 
+    def test_a_missing_version_or_value_means_that_the_key_is_absent(self):
+        rival = self.kv.put("seat", "rival")
+        for options in ({"if_version": None}, {"if_version": ""}, {"if_value": None}):
+            conditions = [Condition("seat", **options)]
+            self.assertRaises(ConflictError, self.kv.put, "seat", "late", **options)
+            self.assertRaises(ConflictError, self.kv.delete, "seat", **options)
+            self.assertRaises(ConflictError, self.kv.txn, conditions=conditions, deletes=["seat"])
+            self.kv.delete("free", **options)
+            self.kv.put("free", "first", **options)
+            self.kv.delete("free")
+        self.assertRaisesRegex(RefusedError, "not be empty", self.kv.put, "free", "v", if_value="")
+        self.assertEqual(self.kv.list(), [rival])
+        for key, seen in ("seat", rival), ("free", None):
+            self.kv.put(key, "mine", if_version=seen and seen.version, if_absent=seen is None)
+        self.kv.put("seat", "without a condition")
+
     def test_a_watch_sees_a_key_expire(self):
         self.kv.put("a", "1")
         next(watch := self.kv.watch(key="a"))
@@ -84,6 +100,9 @@ class KVTest(unittest.TestCase):
                 kv = client.kv(self.topic)
                 await asyncio.gather(*(kv.put(f"b/{number}", "v") for number in range(100)))
                 await kv.delete("b/0", if_value="v")
+                for write in kv.put("b/1", "w", if_version=None), kv.delete("b/1", if_value=None):
+                    with self.assertRaises(ConflictError):
+                        await write
                 self.assertEqual(len(await kv.list("b/")), 99)
                 async with kv.watch("a") as watch:
                     await anext(watch)

@@ -138,7 +138,8 @@ class WriteTest(WithKV):
         for text, call in {
             "value must be": lambda: self.kv.put("k", None),
             "ttl must be from": lambda: self.kv.put("k", "v", ttl=0),
-            "if_version must have": lambda: self.kv.put("k", "v", if_version=""),
+            "if_version must be": lambda: self.kv.put("k", "v", if_version=5),
+            "None means": lambda: self.kv.put("k", "v", if_version="1", if_value=None),
             "exactly one": lambda: self.kv.put("k", "v", if_value="a", if_absent=True),
             "takes exactly": lambda: self.kv.txn(conditions=[Condition("k")], deletes=["k"]),
             "list of keys": lambda: self.kv.txn(deletes="key"),
@@ -287,11 +288,11 @@ class LockTest(WithKV):
         self.lock(wait=False)
         self.assertEqual(self.sent(), "acquire renew release")
 
-    def test_work_that_would_run_after_the_release_gets_a_warning(self):
-        for function in (lambda _: (yield), lambda _: asyncio.sleep(0)):
-            with self.assertLogs("quorum_client", "WARNING") as logs:
-                self.lock(function).close()
-            self.assertIn("without the lock", logs.output[0])
+    def test_work_that_would_run_after_the_release_is_refused(self):
+        self.addCleanup((work := asyncio.sleep(0)).close)
+        for function in (lambda _: (yield), lambda _: work):
+            self.assertRaisesRegex(TypeError, "without the lock", self.lock, function)
+        self.assertEqual(self.sent(), "acquire release acquire release")
 
     def test_a_late_response_to_a_renewal_does_not_revive_the_lock(self):
         self.node.writes += [ok, lambda _: self.skip(0.55)]
