@@ -28,6 +28,12 @@ class Append:
     read_at: Position | None = None
     # None until the lane has asked for the append. After that, the caller cannot withdraw it.
     claimed: bool | None = None
+    # True for a send on which later appends may depend, so it needs an outcome even if cancelled.
+    irrevocable: bool = False
+
+    @property
+    def is_withdrawn(self) -> bool:
+        return not self.irrevocable and self.future.done()
 
     @property
     def goes_alone(self) -> bool:

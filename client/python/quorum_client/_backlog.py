@@ -58,13 +58,15 @@ class Backlog:
         self, intake: Intake, cursor: Cursor, end: int | None, on_skip: Callable[[int], None] | None
     ) -> None:
         """`end`: records from this offset on are left out. `on_skip`: a snapshot before the start
-        is skipped, because it holds state instead of changes, and this function gets its end."""
+        is skipped, and this function gets its end. Without it, a record of a snapshot is an error,
+        because it has no position from which a group could continue."""
         self._on_skip = on_skip
         self._intake = intake
         self._cursor = cursor
         self._end = end
         self.start = cursor.position
         self._place = Place(cursor.position)
+        self._snapshot_end = 0
         self._records: list[Record] = []
         self._sizes: list[int] = []
         self._bytes = 0
@@ -159,8 +161,8 @@ class Backlog:
         if isinstance(event, Record):
             if self._place.in_snapshot:
                 raise records_gone(
-                    "the log begins with a snapshot whose records have no positions; restored "
-                    "records need nodes of 0.8.0 or later"
+                    "the group has no position, and a snapshot has replaced the records below "
+                    f"offset {self._snapshot_end}"
                 )
             if self.start is None:
                 # Each epoch begins with a control record, so the record before has the same epoch.
@@ -171,6 +173,8 @@ class Backlog:
                 self._bytes += size
         elif isinstance(event, SnapshotPiece):
             raise records_gone("the log begins with an uploaded snapshot")
-        elif isinstance(event, Reset) and self.start is not None:
-            raise records_gone(f"the log {explain_reset(event)}")
+        elif isinstance(event, Reset):
+            if self.start is not None:
+                raise records_gone(f"the log {explain_reset(event)}")
+            self._snapshot_end = event.offset
         self._place.passed(event)

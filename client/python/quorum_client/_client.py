@@ -3,6 +3,7 @@
 import asyncio
 import dataclasses
 import functools
+import logging
 from collections.abc import AsyncGenerator, Iterable, Mapping
 from typing import Protocol
 
@@ -10,7 +11,7 @@ from ._attempts import Attempts, Kind
 from ._commit import Committer
 from ._credentials import Credentials
 from ._cursor import Cursor
-from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed
+from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed, invalid
 from ._key_stub import AioKeyStub
 from ._keys import get
 from ._kv import KVCore, Stoppable
@@ -45,15 +46,11 @@ from ._values import (
     naming,
 )
 
+_LOG = logging.getLogger("quorum_client")
 _TIMEOUT_SECONDS = 30.0
 _TOPICS_PER_PAGE = 1000
 _TAIL_HEARTBEAT_SECONDS = 5
 _COMMITTERS_MAX = 4096
-
-
-def is_interrupt(kind: type[BaseException] | None) -> bool:
-    """Whether a `with` block that ends with this exception must not wait for the cluster."""
-    return kind is not None and issubclass(kind, KeyboardInterrupt | asyncio.CancelledError)
 
 
 async def _ended(tasks: list[asyncio.Task[None]]) -> None:
@@ -79,6 +76,18 @@ def _described(topic: admin_pb2.TopicDescription) -> Topic:
     return Topic(topic.name, topic.topic_id, topic.partition_count, topic.replica_count, config)
 
 
+def _check_growth(topic: Topic, count: int) -> None:
+    policy = topic.config.get("cleanup.policy")
+    # The cluster refuses a topic with a partitioner itself, and `force` would not help.
+    may_grow = topic.config.get("key.partitioner", "none") == "none"
+    if may_grow and count > topic.partitions and policy in ("compact", "snapshot"):
+        raise invalid(
+            f"the topic {topic.name} has cleanup.policy={policy}, so added partitions would hide "
+            "its keys; repartition a backup with quorumctl rewrite, or pass force=True if your "
+            "programs choose partitions themselves, as consumer groups do"
+        )
+
+
 class ClientCore:
     """Any thread may make producers, readers and tables."""
 
@@ -93,6 +102,7 @@ class ClientCore:
         self.timeout = self._given_timeout or _TIMEOUT_SECONDS
         self.nodes = Nodes(parse_bootstrap(bootstrap), credentials, check_flag("direct", direct))
         self._producers: set[ProducerCore] = set()
+        self._closing = False
         self._readers: set[Stoppable] = set()
         # All KVs of a topic share their producer ids, so a program may make one for each call.
         make = functools.partial(Committer, self.nodes, self.timeout)
@@ -106,18 +116,34 @@ class ClientCore:
             await self.abort()
             raise
 
-    async def close(self, check: bool) -> None:
-        failures: list[QuorumError] = []
+    async def close(self, check: bool, only_sends: bool = False) -> None:
+        self._closing = True
+        closes = [self.close_producer(one, check, only_sends) for one in list(self._producers)]
         try:
-            for producer in list(self._producers):
-                try:
-                    await self.close_producer(producer, check)
-                except QuorumError as error:
-                    failures.append(error)
+            failures = [one for one in await asyncio.gather(*closes, return_exceptions=True) if one]
         finally:
             await self.abort()
         if failures:
             raise max(failures, key=lambda error: isinstance(error, UnknownOutcomeError))
+
+    async def end_block(
+        self, kind: type[BaseException] | None, producer: ProducerCore | None = None
+    ) -> None:
+        """Closes the client, or only the producer, after a `with` block. `kind` is its exception.
+
+        An interrupt ends the waits of blocking appends, but the program counts its sends as done.
+        """
+        only_sends = issubclass(kind or object, KeyboardInterrupt | asyncio.CancelledError)
+        try:
+            if producer is None:
+                await self.close(True, only_sends)
+            else:
+                await self.close_producer(producer, True, only_sends)
+        except QuorumError as error:
+            if kind in (None, SystemExit):
+                raise
+            # The block's own exception must not be replaced.
+            _LOG.error("a send has failed: %s", error)
 
     async def abort(self) -> None:
         tasks = [task for producer in list(self._producers) for task in producer.stop()]
@@ -186,8 +212,16 @@ class ClientCore:
             )
         return await self._alter(request, name, topic_id)
 
-    async def increase_partitions(self, name: str, count: int, topic_id: int | None) -> Topic:
+    async def increase_partitions(
+        self, name: str, count: int, topic_id: int | None, force: bool
+    ) -> Topic:
         request = admin_pb2.AlterTopicRequest(partitions=check_int("count", count, 1, 2**32 - 1))
+        _check_topic_id(topic_id)
+        if not check_flag("force", force):
+            topic = await self.describe_topic(name)
+            _check_growth(topic, count)
+            # The check is valid only for this id.
+            topic_id = topic_id or topic.topic_id
         return await self._alter(request, name, topic_id)
 
     async def increase_replicas(self, name: str, count: int, topic_id: int | None) -> Topic:
@@ -237,7 +271,8 @@ class ClientCore:
         batch_bytes_max: int,
         topic_ids: Mapping[str, int] | None,
     ) -> ProducerCore:
-        self._check_open()
+        if self._closing or self.nodes.closed:
+            raise closed("client")
         seconds = self.timeout if timeout is None else timeout
         producer = ProducerCore(
             self.nodes, loop, name, seconds, buffer_bytes_max, batch_bytes_max, topic_ids
@@ -246,10 +281,11 @@ class ClientCore:
         return producer
 
     def reader(
-        self, topic: str, partition: int, start: Start, follow: bool
+        self, topic: str, partition: int, start: Start, follow: bool, stale_ok: bool
     ) -> tuple[Reader, Position | None]:
         self._check_open()
         cursor = Cursor(topic, partition, start, check_flag("follow", follow))
+        cursor.stale_ok = check_flag("stale_ok", stale_ok)
         reader = Reader(self.nodes, cursor, self.timeout, _TAIL_HEARTBEAT_SECONDS)
         self._readers.add(reader)
         return reader, cursor.position
@@ -267,18 +303,17 @@ class ClientCore:
         self._readers.add(table)
         return table
 
-    def many(self, topic: str, follow: bool) -> ManyCore:
+    def many(self, topic: str, follow: bool, stale_ok: bool) -> ManyCore:
         self._check_open()
         check_flag("follow", follow)
-        many = ManyCore(self.nodes, check_text("topic", topic), follow, self.timeout)
+        stale_ok = check_flag("stale_ok", stale_ok)
+        many = ManyCore(self.nodes, check_text("topic", topic), follow, stale_ok, self.timeout)
         self._readers.add(many)
         return many
 
     async def open_many(self, many: ManyCore, starts: Starts | None) -> None:
         try:
-            if starts is None:
-                starts = range((await self.describe_topic(many.topic)).partitions)
-            await many.add(starts)
+            await (many.add_all(self.describe_topic) if starts is None else many.add(starts))
         except BaseException:
             await self.close_reader(many)
             raise
@@ -306,9 +341,11 @@ class ClientCore:
     def watch_owners(self, topic: str, name: str) -> AsyncGenerator[Owners, None]:
         return watch_owners(self.nodes, topic, name, self.timeout)
 
-    async def close_producer(self, producer: ProducerCore, check: bool) -> None:
+    async def close_producer(
+        self, producer: ProducerCore, check: bool, only_sends: bool = False
+    ) -> None:
         try:
-            await producer.drain(check)
+            await producer.drain(check, only_sends)
         finally:
             await self.abort_producer(producer)
 

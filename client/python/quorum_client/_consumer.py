@@ -9,9 +9,9 @@ from ._attempts import ENDLESS_SECONDS
 from ._backlog import Intake
 from ._client import ClientCore
 from ._consume_values import Caller, ConsumeOptions
-from ._errors import HandlerError, QuorumError, RefusedError
+from ._errors import HandlerError, QuorumError, RefusedError, invalid
 from ._feeds import Feeds
-from ._groups import check_group, check_input, command_to_create, invalid, is_compacted
+from ._groups import check_group, check_input, is_compacted, suggest_creation
 from ._partition_consumer import Exit, PartitionConsumer, Shared
 from ._shard import ShardCore
 from ._stalls import Stalls, warning_of_stalls
@@ -76,10 +76,10 @@ class Consumer:
             await asyncio.wait([*tasks, *self._feeds.close()])
         return self._error or error
 
-    async def _stalls(self) -> Stalls:
+    def _stalls(self) -> Stalls:
         stalls = self._feeds.stalls()
         stalls.update({explain: explain() for explain in self._shared.waits})
-        return stalls | await self.member.stalls()
+        return stalls | self.member.stalls()
 
     def _end(self, error: BaseException) -> None:
         self._keep(error)
@@ -110,7 +110,7 @@ class Consumer:
         except RefusedError as error:
             if error.reason != "UNKNOWN_TOPIC_OR_PARTITION":
                 raise
-            text = f"the group {name} does not exist; run: {command_to_create(name, topic)}"
+            text = f"the group {name} does not exist{suggest_creation(name, topic)}"
             raise RefusedError(text, error.code, error.reason, error.metadata) from None
         check_group(group, topic)
         self._keeps_standbys = group.config.get("lead.standbys") == "1"

@@ -52,6 +52,7 @@ class Cursor:
         self.topic = topic
         self.partition = partition
         self._follow = follow
+        self.stale_ok = False
         self._topic_id: int | None = None
         # None until a node has named the start. Inside a snapshot, the position before it.
         self.position: Position | None = None
@@ -97,7 +98,7 @@ class Cursor:
         return self.position.offset >= self._end
 
     def request(self) -> log_pb2.TailRequest:
-        request = log_pb2.TailRequest(topic_id=self._topic_id)
+        request = log_pb2.TailRequest(topic_id=self._topic_id, stale_ok=self.stale_ok)
         request.MergeFrom(self._start)
         position = self._snapshot or self.position
         if self._snapshot is not None:
@@ -111,7 +112,7 @@ class Cursor:
         if self._end is not None:
             # This stream needs no leader, because the first one has told how far its node must be.
             request.min_offset = self._end
-        elif not self._follow or request.latest:
+        elif not self.stale_ok and (not self._follow or request.latest):
             # Otherwise a node that lags would miss the caller's own appends, or repeat them.
             request.linearizable = True
         return request

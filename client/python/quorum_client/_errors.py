@@ -104,6 +104,10 @@ def unknown(error: QuorumError) -> UnknownOutcomeError:
     return UnknownOutcomeError(error.message, error.code, error.reason, error.metadata)
 
 
+def invalid(text: str) -> RefusedError:
+    return RefusedError(text, grpc.StatusCode.INVALID_ARGUMENT, "INVALID_REQUEST")
+
+
 def closed(what: str) -> RefusedError:
     return RefusedError(f"the {what} is closed", grpc.StatusCode.CANCELLED)
 

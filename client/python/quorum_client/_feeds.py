@@ -103,14 +103,15 @@ class Feeds:
         stalled = [feed for feed in self._feeds if feed.stall and self.wanted.is_set()]
         return {one: f"{one.cursor.topic}:{one.cursor.partition}: {one.stall}" for one in stalled}
 
-    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+    def spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        """Runs the work until `close`."""
         task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
     def _make_due(self, feeds: list[Feed]) -> None:
         if not self._due:
-            self._spawn(self._place_due())
+            self.spawn(self._place_due())
         self._due += feeds
 
     def _take_due(self) -> list[Feed]:
@@ -139,7 +140,7 @@ class Feeds:
     def _open(self, link: Link) -> _Stream:
         stream = self._streams[link] = _Stream(Duplex(link, TAIL_MANY), {})
         stream.duplex.patience, self._patience = self._patience, Patience()
-        self._spawn(self._read(stream))
+        self.spawn(self._read(stream))
         return stream
 
     async def _read(self, stream: _Stream) -> None:
@@ -218,7 +219,7 @@ class Feeds:
             self._make_due(list(delays))
 
         if delays:
-            self._spawn(come_back())
+            self.spawn(come_back())
 
     def _end(self, feed: Feed, error: QuorumError | None) -> None:
         if feed in self._feeds:

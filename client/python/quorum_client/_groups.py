@@ -3,15 +3,18 @@ partition N has the position in the input's partition N, under the input's name.
 
 import json
 
-import grpc
 from google.protobuf import json_format
 
-from ._commands import command
-from ._errors import RefusedError
+from ._commands import suggest
+from ._errors import invalid
 from ._v1.log_pb2 import TailRequest
 from ._values import Position, Topic, check_position
 
 _FIELDS = {"offset", "topicId", "topic_id", "lastEpoch", "last_epoch"}
+# The log fences each position, so a successor need not wait for the end of a lease.
+_GROUP_SETTINGS = (
+    "--config=cleanup.policy=compact --config=segment.bytes=1MiB --config=lead.grace.ms=300"
+)
 
 
 def format_position(position: Position) -> str:
@@ -43,10 +46,6 @@ def parse_position(value: bytes) -> Position:
     return check_position("offset", Position(request.offset, request.last_epoch or None, topic_id))
 
 
-def invalid(text: str) -> RefusedError:
-    return RefusedError(text, grpc.StatusCode.INVALID_ARGUMENT, "INVALID_REQUEST")
-
-
 def is_compacted(topic: Topic) -> bool:
     return topic.config.get("cleanup.policy") == "compact"
 
@@ -71,19 +70,19 @@ def check_group(group: Topic, topic: Topic) -> None:
     elif group.config.get("key.partitioner", "none") != "none":
         fault = "its key.partitioner allows a key in only one partition"
     elif group.partitions < topic.partitions:
-        alter = command("topic alter", [group.name], f"--partitions={topic.partitions} --force")
+        alter = f"topic alter --partitions={topic.partitions} --force -- {group.name}"
         raise invalid(
             f"the group {group.name} has {group.partitions} partitions, but {topic.name} has "
-            f"{topic.partitions}; run: {alter}"
+            f"{topic.partitions}{suggest(alter, group.name)}"
         )
     else:
         return
     raise invalid(
-        f"the topic {group.name} cannot be a consumer group, because {fault}; choose another "
-        f"name, and run: {command_to_create('GROUP', topic)}"
+        f"the topic {group.name} cannot be a consumer group, because {fault}"
+        + suggest_creation("GROUP", topic, lead_in="choose another name, and ")
     )
 
 
-def command_to_create(group: str, topic: Topic) -> str:
-    settings = "--config=cleanup.policy=compact --config=segment.bytes=1MiB"
-    return command("topic create", [group], f"--partitions={topic.partitions} {settings}")
+def suggest_creation(group: str, topic: Topic, lead_in: str = "") -> str:
+    create = f"topic create --partitions={topic.partitions} {_GROUP_SETTINGS} -- {group}"
+    return suggest(create, group, lead_in=lead_in)

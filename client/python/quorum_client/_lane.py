@@ -9,6 +9,9 @@ is missing before it. A producer can therefore make two mistakes after a failure
   batch for the other. So after an unknown outcome the lane takes the next epoch. A producer with a
   name cannot do that without fencing its successor, so its lane ends.
 
+The lane of a shard or a named producer also ends after a failed send. The program has not waited
+for that outcome, and its later appends may depend on it.
+
 Batches are decided in order, and the oldest is judged as if it were alone. A producer without a
 name also sends the next ones ahead (_window.py), each with a single attempt. The failure of such an
 attempt may be due to its predecessors, so it decides nothing. If the oldest batch fails with others
@@ -124,6 +127,8 @@ class Lane:
         self._appends_max: int | None = None
         self.added = 0
         self.decided = 0
+        # The value of `added` after the last send.
+        self.last_send = 0
         # The offset behind the last committed record.
         self.next_offset = 0
         if (granted := shared.granted) is not None:
@@ -136,6 +141,8 @@ class Lane:
 
     def add(self, append: Append) -> None:
         self.added += 1
+        if not append.awaited:
+            self.last_send = self.added
         self._undecided_bytes += append.size
         self._queue.append(append)
         if self._window.flights:
@@ -187,7 +194,7 @@ class Lane:
     def _drop_late(self) -> bool:
         """Refuses the appends whose time is over. Returns True if others are left."""
         limit = time.monotonic() + send_seconds_min(self._shared.timeout)
-        while self._queue and (self._queue[0].deadline <= limit or self._queue[0].future.done()):
+        while self._queue and (self._queue[0].deadline <= limit or self._queue[0].is_withdrawn):
             late = RefusedError(
                 "the append could not be sent in time", grpc.StatusCode.DEADLINE_EXCEEDED
             )
@@ -234,7 +241,7 @@ class Lane:
         while self._queue and len(taken) != self._appends_max:
             append = self._queue[0]
             full = size + append.size > self._shared.batch_bytes_max or append.deadline > latest
-            if taken and (append.goes_alone or full or append.future.done() or not append.claim()):
+            if taken and (append.goes_alone or full or append.is_withdrawn or not append.claim()):
                 break
             self._queue.popleft()
             if not append.claim() or not append.records:
@@ -339,7 +346,7 @@ class Lane:
         last, first = self._window.flights[-1], self._queue[0]
         is_late = first.deadline <= time.monotonic() + send_seconds_min(self._shared.timeout)
         # An append that is late or cancelled waits too, because `flush` counts on their order.
-        if last.appends[0].goes_alone or first.goes_alone or is_late or first.future.done():
+        if last.appends[0].goes_alone or first.goes_alone or is_late or first.is_withdrawn:
             return
         link = self._shared.gatherer.link_behind(last.batch)
         if link is None or not first.claim():
@@ -465,22 +472,21 @@ class Lane:
             self._refuse(self._queue.popleft(), cause)
 
     def _refuse(self, append: Append, cause: QuorumError) -> None:
-        if append.claim() and not append.future.done():
+        if append.claim() and not append.is_withdrawn:
             # A request for an id may have fenced others, but records that wait are not in the log.
             self._fail([append], refused(cause) if append.records else cause)
         else:
             self._note([append], None)
 
     def _fail(self, appends: list[Append], error: QuorumError) -> None:
-        granted = self._shared.granted
-        # The shard's function has not seen this failure, and its later appends may depend on it.
-        stops = granted and self._end is None and not all(append.awaited for append in appends)
-        if granted and stops:
+        stops = self._end is None and any(append.irrevocable for append in appends)
+        if stops:
             self._end = RefusedError(
                 f"an earlier send to {self._topic}:{self._partition} has failed: {error}",
                 grpc.StatusCode.FAILED_PRECONDITION,
             )
-            granted.on_end(error, False)
+            if self._shared.granted is not None:
+                self._shared.granted.on_end(error, False)
         self._note(appends, error)
         for append in appends:
             append.decide(error)

@@ -25,14 +25,13 @@ from ._feeds import Feeds
 from ._gatherer import Gatherer
 from ._lane import Granted
 from ._nodes import Nodes
-from ._owners import describe_owners
 from ._pauses import RestartBackoff
 from ._producer import BATCH_BYTES, ProducerCore
 from ._replica import Replica
 from ._rows import Rows, check_bytes_max
 from ._session import Session
 from ._shard import Lease, ShardCore
-from ._stalls import LOOK_SECONDS, Stalls, UnownedWatch
+from ._stalls import Stalls, Unowned
 from ._v1.lead_pb2 import Holding, LeadRequest, LeadResponse
 from ._values import OnError, Position, TableState, check_flag, check_text, check_timeout
 
@@ -44,7 +43,6 @@ _SHARD_BUFFER_BYTES = 4 << 20
 # Rows outlive their use by this time, because a grant or a standby of the partition often follows.
 _LINGER_SECONDS = 5.0
 _ADDRESS_BYTES_MAX = 1024
-_UNOWNED = "it stays unowned; a grant needs a leader of the partition, and free disk space"
 # A table that fails for one of these reasons cannot be read again, and neither can the others.
 _OF_WHOLE_TOPIC = {
     "ACCESS_DENIED",
@@ -112,8 +110,6 @@ class Member:
         self._feeds = Feeds(nodes, ENDLESS_SECONDS, worked=True)
         self._gatherer = Gatherer(nodes)
         self._topic_id: int | None = None
-        self._partitions = 0
-        self._unowned = UnownedWatch()
         self._shards: dict[int, ShardCore] = {}
         # One task for each grant. It outlives the grant while the function runs.
         self._tasks: set[asyncio.Task[None]] = set()
@@ -190,8 +186,7 @@ class Member:
         """The next failure of the partition gets the shortest pause."""
         self._pauses.reset(partition)
 
-    async def stalls(self) -> Stalls:
-        """A refused grant reaches no member, so only the coordinator knows unowned partitions."""
+    def stalls(self) -> Stalls:
         topic, stalls = self._join.topic, self._feeds.stalls()
         for shard in self._shards.values():
             stalls |= shard.producer.stalls()
@@ -199,15 +194,10 @@ class Member:
             return stalls
         if self._session.stall is not None:
             stalls[self._session] = f"the coordinator at {topic}:0: {self._session.stall}"
-        if self._session.stall is not None or len(self._shards) >= self._partitions:
-            self._unowned.note(None)
-        elif self._unowned.look():
-            owners = None
-            with contextlib.suppress(QuorumError):
-                owners = await describe_owners(self._nodes, topic, self._join.name, LOOK_SECONDS)
-            self._unowned.note(owners)
-        if (unowned := self._unowned.partition) is not None:
-            stalls[unowned] = f"{topic}:{unowned}: {_UNOWNED}"
+        if (unowned := self._session.unowned) is not None:
+            key = Unowned(unowned.partition, unowned.duration.ToNanoseconds() / 1e9)
+            reason = unowned.reason and f": {unowned.reason}"
+            stalls[key] = f"{topic}:{key.partition}: the partition stays unowned{reason}"
         return stalls
 
     def leave(self) -> None:
@@ -296,7 +286,7 @@ class Member:
             self._lose(shard)
 
     def _on_joined(self, joined: LeadResponse.Joined) -> None:
-        self._topic_id, self._partitions = joined.topic_id or None, joined.partition_count
+        self._topic_id = joined.topic_id or None
         self.group_timeout = joined.timeout.ToNanoseconds() / 1e9
         self._keep_only(self._named(joined.claims))
         if self.has_left():

@@ -9,35 +9,27 @@ import contextlib
 import logging
 import threading
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
 
 import grpc
 
-from ._attempts import Attempts, Kind
 from ._backlog import Backlog, Intake, records_gone
 from ._barrier import Barrier
 from ._client import ClientCore
-from ._commands import command_to_replace
+from ._commands import suggest
 from ._consume_values import Batch, Call, ConsumeOptions, GroupStart
 from ._cursor import Cursor
-from ._errors import HandlerError, QuorumError, RefusedError, closed
-from ._groups import format_position, invalid, parse_position
-from ._link import READ
+from ._errors import HandlerError, QuorumError, RefusedError, closed, invalid
+from ._groups import format_position, parse_position
 from ._member import Member
 from ._pace import BatchLimit
 from ._shard import ShardCore
-from ._v1 import log_pb2
 from ._values import NewRecord, Position, Record
 
 _LOG = logging.getLogger("quorum_client")
 _VALUE_BYTES_SHOWN = 100
 _GONE = {"OFFSET_OUT_OF_RANGE", "RECORDS_LOST", "TOPIC_REPLACED"}
-_REPEAT_ALL = "to start at the first retained record, which repeats every record"
-_CARRY_OVER = (
-    "if the topic was restored, carry the group over ("
-    f'docs/consume.md, "Carry a group over a restore"); otherwise, {_REPEAT_ALL}'
-)
 
 
 class Exit(Exception):
@@ -83,34 +75,33 @@ class PartitionConsumer:
         self._shard = shard
         self._partition = shard.grant.partition
         self._name = shared.options.name_of(self._partition)
-        # The group's value, and its meaning. A suggested write has that value as its condition.
-        self._stored = b""
+        # The position behind the handled batches, unless the group has none yet.
         self._position: Position | None = None
-        # The position behind the handled batches, and the time at which it must be stored.
-        self._noted: Position | None = None
+        # The time at which it must be stored. None: it is stored.
         self._due: float | None = None
 
     async def run(self, call: Call, start: GroupStart, end: int | None) -> bool:
         """Returns True at the offset `end`, and False if the grant or the member ends before."""
         await self._load()
         with contextlib.closing(self._open(self._position or start, end)) as backlog:
-            async with self._explaining():
+            with self._explaining():
                 position = await backlog.await_start()
             if self._position is None:
+                self._position = position
                 await self._despite_revoke(self._store(position))
             return await self._handle_all(call, backlog)
 
-    def _open(self, start: GroupStart | Position, end: int | None, quiet: bool = False) -> Backlog:
+    def _open(self, start: GroupStart | Position, end: int | None) -> Backlog:
         def skip(offset: int) -> None:
-            if not quiet:
-                _LOG.warning("%s starts at offset %d, because compaction has replaced the earlier "
-                             "changes by a snapshot", self._name, offset)
+            _LOG.warning("%s starts at offset %d, because compaction has replaced the earlier "
+                         "changes by a snapshot", self._name, offset)
 
         cursor = Cursor(self._options.topic, self._partition, start, True)
         if not isinstance(start, Position):
             cursor.ask_for_restored_offsets()
-        shared = self._shared
-        return Backlog(shared.intake, cursor, end, skip if shared.is_compacted else None)
+        # Only "earliest" asks for every key.
+        may_skip = self._shared.is_compacted and start != "earliest"
+        return Backlog(self._shared.intake, cursor, end, skip if may_skip else None)
 
     # --- batches ---
 
@@ -133,14 +124,9 @@ class PartitionConsumer:
 
     async def _take(self, backlog: Backlog, limit: int) -> list[Record] | None:
         """Returns None if the noted position must be stored first."""
-        with contextlib.suppress(TimeoutError):
-            try:
-                async with asyncio.timeout_at(self._due):
-                    return await backlog.take(limit)
-            except QuorumError as error:
-                # The advice needs the stored value. The backlog raises its error again.
-                if self._noted is None:
-                    raise await self._explained(error) from None
+        with contextlib.suppress(TimeoutError), self._explaining():
+            async with asyncio.timeout_at(self._due):
+                return await backlog.take(limit)
         return None
 
     async def _despite_revoke(self, work: Awaitable[None]) -> None:
@@ -180,14 +166,15 @@ class PartitionConsumer:
             if self._note(behind, loop.time()):
                 await self._store_noted()
             return
-        # Retries must advance to a bad record, and the advice needs the stored value.
+        # Retries must advance to a bad record, and the suggested skip needs its position.
         await self._store_noted()
         if not isinstance(error, Exception):
             raise Exit from error
         text = f"offset {first}" if first == last else f"offsets {first} to {last}"
         text = f"{self._name}: the handler failed on {text}: {error!r}"
         if first == last and self._may_blame_record(error):
-            text += "; " + self._advice("to skip the record", behind)
+            skip = f"--skip={first} --topic-id={behind.topic_id}"
+            text += self._seek(skip, lead_in="to skip the record, ")
         raise HandlerError(text, self._partition, first, last) from error
 
     def _warn_of_slow(self, first: int, last: int) -> None:
@@ -214,110 +201,59 @@ class PartitionConsumer:
             state = await shared.client.get(group, self._options.topic, partition, False)
         if state.value is None:
             return
-        self._stored = state.value
         try:
             self._position = position = parse_position(state.value)
         except ValueError as error:
             shown = state.value[:_VALUE_BYTES_SHOWN].decode(errors="replace")
-            advice = self._advice(_REPEAT_ALL, await self._first_retained())
-            text = f"{self._name}: the stored value {shown!r} is no position: {error}; {advice}"
-            raise invalid(text) from None
+            text = f"{self._name}: the stored value {shown!r} is no position: {error}"
+            raise invalid(text + self._seek("--repair")) from None
         end = await shared.end_of(partition)
-        async with self._explaining():
-            if _is_of_other_topic(position, end):
+        with self._explaining():
+            if position.topic_id is not None and end.topic_id not in (None, position.topic_id):
                 text = f"the topic was restored or recreated, and has the id {end.topic_id} now"
                 raise RefusedError(text, grpc.StatusCode.FAILED_PRECONDITION, "TOPIC_REPLACED")
             # The tail would wait for that offset, and skip the records before it.
             if position.offset > end.offset:
-                await self._check_for_loss(position)
                 raise records_gone(f"the log ends at offset {end.offset}")
             # The position is from another history. A follower would wait for its epoch permanently.
             if end.last_epoch and (position.last_epoch or 0) > end.last_epoch:
-                await self._check_for_loss(position)
                 raise records_gone(f"the log has only reached epoch {end.last_epoch}")
-
-    async def _check_for_loss(self, position: Position) -> None:
-        """Raises a node's RECORDS_LOST for a position ahead of the log, and no other error."""
-        if not position.topic_id or not position.last_epoch:
-            return
-        request = log_pb2.ReadRequest(
-            topic=self._options.topic, partition=self._partition, offset=position.offset,
-            topic_id=position.topic_id, last_epoch=position.last_epoch, restored_offsets=True,
-            max_records=1, linearizable=True,
-        )
-        attempts = Attempts(Kind.READ, self._shared.client.timeout)
-        try:
-            await self._shared.client.nodes.call(READ, request, attempts, lambda _: None)
-        except QuorumError as error:
-            if error.reason == "RECORDS_LOST":
-                raise
 
     def _note(self, position: Position, now: float) -> bool:
         """Returns True if the position is due. All partitions are due at the same multiples of the
         interval, so that they share requests and fsyncs."""
-        self._noted, interval = position, self._options.store_interval
+        self._position, interval = position, self._options.store_interval
         if self._due is None:
             self._due = now - now % interval + interval if interval else now
         return now >= self._due
 
     async def _store_noted(self) -> None:
-        position, self._noted, self._due = self._noted, None, None
-        if position is not None and not self._shard.lost.is_set():
-            await self._store(position)
+        due, self._due = self._due, None
+        if due is not None and self._position is not None and not self._shard.lost.is_set():
+            await self._store(self._position)
             self._shared.member.note_progress(self._partition)
 
     async def _store(self, position: Position) -> None:
         value = format_position(position).encode()
         await self._shard.append([NewRecord(value, self._options.topic)], ends_by_cancel=False)
-        self._stored, self._position = value, position
 
     # --- advice ---
 
-    @contextlib.asynccontextmanager
-    async def _explaining(self) -> AsyncIterator[None]:
+    @contextlib.contextmanager
+    def _explaining(self) -> Iterator[None]:
+        """Names the partition in an error of the input, and suggests a repair if one is needed."""
         try:
             yield
         except QuorumError as error:
-            raise await self._explained(error) from None
+            text = error.message
+            if error.reason in _GONE:
+                if self._position is not None:
+                    text = f"the position {format_position(self._position)} is gone: {text}"
+                text += self._seek("--repair")
+            text = f"{self._name}: {text}"
+            raise type(error)(text, error.code, error.reason, error.metadata) from None
 
-    async def _explained(self, error: QuorumError) -> QuorumError:
-        text = f"{self._name}: {error.message}"
-        if (position := self._position) is not None and error.reason in _GONE:
-            text = (
-                f"{self._name}: the position {format_position(position)} is gone: "
-                f"{error.message}; {await self._advice_for_gone(position, error)}"
-            )
-        return type(error)(text, error.code, error.reason, error.metadata)
-
-    async def _advice_for_gone(self, position: Position, error: QuorumError) -> str:
-        if (end := error.metadata.get("restored_end", "")).isdecimal():
-            restored_end = Position(int(end), None, position.topic_id)
-            return self._advice("to continue at the restored end", restored_end)
-        first = await self._first_retained()
-        if error.reason == "TOPIC_REPLACED" or (first and _is_of_other_topic(position, first)):
-            return self._advice(_CARRY_OVER, first)
-        if error.reason == "OFFSET_OUT_OF_RANGE" and first and first.offset > position.offset:
-            return self._advice("to continue at the first retained record", first)
-        return self._advice(_REPEAT_ALL, first)
-
-    async def _first_retained(self) -> Position | None:
-        """The start of a new group. ListOffsets would name an offset behind restored records."""
-        if self._shard.ended.is_set():
-            return None
-        with contextlib.suppress(QuorumError, TimeoutError):
-            with contextlib.closing(self._open("earliest", 0, quiet=True)) as backlog:
-                async with asyncio.timeout(self._shared.client.timeout):
-                    first = await backlog.await_start()
-            return Position(first.offset, None, first.topic_id)
-        return None
-
-    def _advice(self, purpose: str, position: Position | None) -> str:
-        place, key = f"{self._options.group}:{self._partition}", self._options.topic
-        line = position and command_to_replace(place, key, format_position(position), self._stored)
-        if line is None:
-            return f'{purpose}, see docs/consume.md, "Start again"'
-        return f"{purpose}, run: {line}"
-
-
-def _is_of_other_topic(position: Position, other: Position) -> bool:
-    return None not in (position.topic_id, other.topic_id) and position.topic_id != other.topic_id
+    def _seek(self, options: str, lead_in: str = "") -> str:
+        group, topic = self._options.group, self._options.topic
+        seek = f"seek --group={group} {options} -- {topic}:{self._partition}"
+        return suggest(seek, group, topic, lead_in=lead_in)

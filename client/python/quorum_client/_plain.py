@@ -11,7 +11,7 @@ from types import TracebackType
 from typing import Self
 
 from ._backlog import BATCH_RECORDS
-from ._client import ClientCore, is_interrupt
+from ._client import ClientCore
 from ._consume_values import Batch, ConsumeOptions, GroupStart
 from ._credentials import Credentials, Path, Tls, Token
 from ._key_stub import KeyStub
@@ -120,14 +120,21 @@ class Client:
         """Changes settings. The value None restores a default. `topic_id`: as in `delete_topic`."""
         return self._thread.run(self._core.alter_topic(name, config, topic_id))
 
-    def increase_partitions(self, name: str, count: int, *, topic_id: int | None = None) -> Topic:
+    def increase_partitions(
+        self, name: str, count: int, *, topic_id: int | None = None, force: bool = False
+    ) -> Topic:
         """Adds empty partitions until the topic has `count`.
 
-        No record moves, so hashed keys change their partition and lose their order. `lead` gets
-        the new partitions, but a producer that has used the topic keeps the old count. Reopen it,
-        because `get` hashes with the new count.
+        No record moves, so hashed keys change their partition and lose their order. `lead` and
+        `tail_many` get the new partitions, but a producer that has used the topic keeps the old
+        count until you reopen it.
+
+        Args:
+            force: Also grow a topic with cleanup.policy=compact or snapshot. `get` then misses
+                hashed keys, so this suits only a topic whose programs name the partitions, such
+                as a consumer group.
         """
-        return self._thread.run(self._core.increase_partitions(name, count, topic_id))
+        return self._thread.run(self._core.increase_partitions(name, count, topic_id, force))
 
     def increase_replicas(self, name: str, count: int, *, topic_id: int | None = None) -> Topic:
         """Raises the replication factor to `count`. The new replicas catch up after the call."""
@@ -194,7 +201,13 @@ class Client:
         return Producer(self._core, core, self._thread)
 
     def tail(
-        self, topic: str, partition: int, start: Start = "earliest", *, follow: bool = True
+        self,
+        topic: str,
+        partition: int,
+        start: Start = "earliest",
+        *,
+        follow: bool = True,
+        stale_ok: bool = False,
     ) -> "Tail":
         """Reads a partition. The start is fixed when this returns.
 
@@ -202,21 +215,29 @@ class Client:
             start: "earliest", "latest", an offset, a time, or the `position` of an earlier tail.
                 Among restored records, only a Position with the restored topic's id is a start.
             follow: False ends the tail after the appends that were acknowledged before this call.
+            stale_ok: A replica may answer without a leader. The tail may then lack acknowledged
+                records, and "latest" may lie before them.
         """
-        tail = Tail(self._core, self._thread, topic, partition, start, follow)
+        tail = Tail(self._core, self._thread, topic, partition, start, follow, stale_ok)
         tail._open()
         return tail
 
     def tail_many(
-        self, topic: str, partitions: Starts | None = None, *, follow: bool = True
+        self,
+        topic: str,
+        partitions: Starts | None = None,
+        *,
+        follow: bool = True,
+        stale_ok: bool = False,
     ) -> "TailMany":
         """Reads many partitions over one stream. Their starts are fixed when this returns.
 
         Args:
             partitions: Their indexes, or a mapping of each to its `start`. None: all of the topic.
-            follow: As for `tail`.
+                With `follow`, that includes each partition that is added later, from its start.
+            follow, stale_ok: As for `tail`.
         """
-        core = self._core.many(topic, follow)
+        core = self._core.many(topic, follow, stale_ok)
         self._thread.run(self._core.open_many(core, partitions))
         return TailMany(self._core, core, self._thread)
 
@@ -334,11 +355,13 @@ class Client:
 
         Args:
             topic: With cleanup.policy=compact, it needs history.ms. Each write is then a record,
-                and a deletion has the value None. A new group starts behind the snapshot.
+                and a deletion has the value None.
             group: A topic with cleanup.policy=compact, and at least the partitions of `topic`.
             member: As for `lead`.
             batch_records: A batch is what has arrived, up to so many records and about 1 MiB.
             start: "earliest", "latest" or a time. It counts only where no position is stored.
+                If compaction has replaced the earliest records by a snapshot, "earliest" is a
+                position that is gone, because the group would miss those keys.
             until_end: Return when this member's partitions have reached the ends that they had at
                 the call. A partition that fails is then not retried. The others go on, and the
                 first failure is raised at the end.
@@ -383,10 +406,8 @@ class Client:
     def __exit__(
         self, kind: type[BaseException] | None, error: object, traceback: TracebackType | None
     ) -> None:
-        if is_interrupt(kind):
-            self.abort()
-        else:
-            self.close(check=kind in (None, SystemExit))
+        atexit.unregister(self._at_exit)
+        self._thread.run(self._core.end_block(kind))
 
     def _at_exit(self) -> None:
         """A program that forgets to close its client must not lose its last appends."""
@@ -432,8 +453,9 @@ class Tail(TailBase):
         partition: int,
         start: Start,
         follow: bool,
+        stale_ok: bool,
     ) -> None:
-        reader, position = client.reader(topic, partition, start, follow)
+        reader, position = client.reader(topic, partition, start, follow, stale_ok)
         super().__init__(reader, f"{topic}:{partition}", position, start == "earliest")
         self._reader = reader
         self._client = client

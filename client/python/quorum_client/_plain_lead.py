@@ -54,7 +54,8 @@ class Shard(ShardBase):
         Args:
             old: The value from `table.get`. None: the key must be absent.
             value: None deletes the key.
-            also: Further records for the same batch. Each needs a key, and has no condition.
+            also: Further records for the same batch. Each needs a key, whose value is not compared.
+                The call waits while others keep writing those keys, so use only the owner's own.
 
         Raises:
             ConflictError: The key has another value, which the table shows. Nothing was written,
@@ -70,10 +71,11 @@ class Shard(ShardBase):
     def send(self, *records: NewRecord) -> Future[Committed]:
         """Begins an append of all these records or none, and returns the future of its outcome.
 
-        Sends share commits, and keep their order. The call waits only while 4 MiB are buffered. The
-        first send that fails ends the shard, and all later appends are refused, so the log has no
-        gap. The member logs the error, calls `on_error`, and starts the shard again after a pause.
-        A partition that is asked back moves only after its sends have their outcomes."""
+        Sends share commits, keep their order, and cannot be cancelled. The call waits only while
+        4 MiB are buffered. The first send that fails ends the shard, and all later appends are
+        refused, so the log has no gap. The member logs the error, calls `on_error`, and starts the
+        shard again after a pause. A partition that is asked back moves only after its sends have
+        their outcomes."""
         self._thread.check_process()
         future: Future[Committed] = Future()
         append = self._core.prepare_send(records, future)

@@ -6,7 +6,7 @@ from types import TracebackType
 from typing import Any, Self
 
 from ._append import Append
-from ._client import ClientCore, is_interrupt
+from ._client import ClientCore
 from ._producer import ProducerCore
 from ._thread import LoopThread
 from ._unheard import SendFuture
@@ -16,9 +16,11 @@ from ._values import Committed, Data, Headers, KeyState, NewRecord
 class Producer:
     """Appends each record once, through failovers. Any thread may use it.
 
-    The appends to a partition get into the log in the order of their calls. A failed append does
-    not stop those behind it. Only a producer with a name ends on a partition, when it is fenced or
-    when an outcome is unknown. No producer appends to a topic that was replaced under it.
+    The appends to a partition get into the log in the order of their calls. A producer without a
+    name goes on after a failed append. One with a name ends on a partition after a failed `send`,
+    so that nothing behind it commits, and also when it is fenced or an outcome is unknown. A
+    refusal that a call raises itself ends nothing, so use `append` for what may fail. No producer
+    appends to a topic that was replaced under it.
 
     A producer without a name has up to five batches of a partition in flight, and one with a name
     has one. An outage that outlasts the timeout can leave so many batches with unknown outcomes.
@@ -42,8 +44,8 @@ class Producer:
     ) -> Future[Committed]:
         """Begins an append, and returns the future of its outcome. Waits while the buffer is full.
 
-        The future can be cancelled until the record is sent. Its callbacks run in the client's
-        thread, and must not block.
+        If the producer has no name, the future can be cancelled until the record is sent. Its
+        callbacks run in the client's thread, and must not block.
 
         Args:
             value: None is a tombstone, which deletes the key.
@@ -127,7 +129,11 @@ class Producer:
         self._thread.run(self._core.flush(check))
 
     def close(self, *, check: bool = True) -> None:
-        """Flushes, and ends the producer. So does a `with` block, except after Ctrl-C."""
+        """Flushes, and ends the producer.
+
+        So does a `with` block. If it ends with another exception, a failed send is logged instead.
+        After Ctrl-C it waits only for sends, and a second Ctrl-C abandons them.
+        """
         self._thread.run(self._client.close_producer(self._core, check))
 
     def abort(self) -> None:
@@ -140,10 +146,7 @@ class Producer:
     def __exit__(
         self, kind: type[BaseException] | None, error: object, traceback: TracebackType | None
     ) -> None:
-        if is_interrupt(kind):
-            self.abort()
-        else:
-            self.close(check=kind in (None, SystemExit))
+        self._thread.run(self._client.end_block(kind, self._core))
 
     def _admit(self, append: Append) -> None:
         self._thread.check_process()

@@ -190,7 +190,10 @@ class ProducerCore:
             size += record.ByteSize()
         check_request_size("append", size)
         deadline = time.monotonic() + self._shared.timeout
-        return Append(topic, partition, encoded, size, expected_offset, deadline, future, awaited)
+        append = Append(topic, partition, encoded, size, expected_offset, deadline, future, awaited)
+        if self._shared.name is not None and not awaited:
+            append.irrevocable = append.claim()
+        return append
 
     def prepare_update(
         self,
@@ -275,10 +278,11 @@ class ProducerCore:
             with self._lock:
                 self._waiting -= 1
 
-    async def flush(self, check: bool) -> None:
+    async def flush(self, check: bool, only_sends: bool = False) -> None:
         self._distribute()
-        for lane, added in [(lane, lane.added) for lane in self._lanes.values()]:
-            while lane.decided < added:
+        ends = {one: one.last_send if only_sends else one.added for one in self._lanes.values()}
+        for lane, end in ends.items():
+            while lane.decided < end:
                 await self._changed.wait()
         failure, self._failure = self._failure, None
         self._unheard.clear()
@@ -293,13 +297,13 @@ class ProducerCore:
     def stalls(self) -> Stalls:
         return {key: text for lane in self._lanes.values() for key, text in lane.stalls().items()}
 
-    async def drain(self, check: bool) -> None:
+    async def drain(self, check: bool, only_sends: bool) -> None:
         """Refuses further appends, and waits for the others."""
         if not self._stopped:
             with self._lock:
                 self._closed = self._closed or closed("producer")
             self._unheard.clear()
-            await self.flush(check)
+            await self.flush(check, only_sends)
 
     def stop(self, cause: RefusedError | None = None) -> list[asyncio.Task[None]]:
         """Decides all appends at once. Returns the tasks that are about to end."""

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import copy
 from collections.abc import Callable, Iterator
 
 from ._cursor import Cursor
@@ -27,9 +28,10 @@ class Replica:
         self._on_progress = on_progress
         self._changed = asyncio.Event()
         self._rows = rows
+        self._error: QuorumError | None = None
         self._collectors: dict[int, dict[bytes, None]] = {}
         cursor = Cursor(topic, partition, rows.position, follow=True, by_batch=True)
-        self.feed = Feed(cursor, self._apply, lambda error: on_progress(partition, error))
+        self.feed = Feed(cursor, self._apply, self._end)
         # Runs while the member has no use for the rows.
         self.expiry: asyncio.TimerHandle | None = None
         self._start: asyncio.TimerHandle | None = None
@@ -39,6 +41,9 @@ class Replica:
             feeds.add(self.feed)
 
     def rows(self) -> Rows:
+        """Raises if the rows cannot be trusted. Any thread may call this."""
+        if self._error is not None:
+            raise copy.copy(self._error)
         return self._rows
 
     def has(self, offset: int) -> bool:
@@ -73,12 +78,16 @@ class Replica:
         for keys in self._collectors.values():
             keys[key] = None
 
+    def _end(self, error: QuorumError | None) -> None:
+        self._error = error
+        self._on_progress(self._partition, error)
+
     def _apply(self, events: list[Event | Position]) -> None:
         try:
             for event in events:
                 self._rows.apply(event)
         except QuorumError as error:
-            self._on_progress(self._partition, error)
+            self._end(error)
             return
         self.wake()
         self._on_progress(self._partition, None)

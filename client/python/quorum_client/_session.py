@@ -45,6 +45,8 @@ class Session:
         self._numbers = itertools.count(1)
         # The reason why the member gets no lease now.
         self.stall: str | None = "no answer"
+        # From the last `alive` of the present stream.
+        self.unowned: LeadResponse.Unowned | None = None
 
     def is_joined(self) -> bool:
         return self._joined is not None
@@ -153,9 +155,11 @@ class Session:
                     heard_at, due = time.monotonic(), sent_at[answered] + interval
                     self._attempts = Attempts(Kind.READ, ENDLESS_SECONDS, worked=True)
                     self.stall = None
+                    alive = message.alive
+                    self.unowned = alive.unowned if alive.HasField("unowned") else None
                     self._listener.on_lease(sent_at[answered] + _LEASE_SHARE * timeout)
                     for number in [number for number in sent_at if number <= answered]:
                         del sent_at[number]
         finally:
-            self._joined = None
+            self._joined = self.unowned = None
             heart.cancel()

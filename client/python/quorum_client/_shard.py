@@ -284,7 +284,8 @@ class ShardBase:
 
     @property
     def table(self) -> TableView:
-        """The last value of each key. It has all records of earlier owners, and follows the log."""
+        """The last value of each key. It has all records of earlier owners, and follows the log.
+        If the table fails, the shard ends, and each use of the table raises that error."""
         return TableView(self._core.table_rows())
 
     @property

@@ -2,8 +2,9 @@
 
 import asyncio
 import collections
+import contextlib
 import copy
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import TypeAlias, TypeVar
 
 from ._cursor import Cursor
@@ -11,10 +12,13 @@ from ._errors import QuorumError, closed
 from ._feeds import Feed, Feeds
 from ._nodes import Nodes
 from ._reader import Inbox, TailBase
-from ._values import Event, Position, Record, Start, naming
+from ._values import Event, Position, Record, Start, Topic, naming
 
 Taken = TypeVar("Taken")
 Starts: TypeAlias = Iterable[int] | Mapping[int, Start]
+_Describe: TypeAlias = Callable[[str], Awaitable[Topic]]
+
+_DESCRIBE_SECONDS = 4.0
 
 
 class _Part(TailBase):
@@ -33,9 +37,12 @@ class _Part(TailBase):
 class ManyCore:
     """One thread at a time may call `take`, `is_over` and `position`. All else runs in the loop."""
 
-    def __init__(self, nodes: Nodes, topic: str, follow: bool, timeout: float) -> None:
+    def __init__(
+        self, nodes: Nodes, topic: str, follow: bool, stale_ok: bool, timeout: float
+    ) -> None:
         self.topic = topic
         self._follow = follow
+        self._stale_ok = stale_ok
         self._feeds = Feeds(nodes, timeout)
         self._parts: dict[int, _Part] = {}
         self._running: set[_Part] = set()
@@ -61,6 +68,13 @@ class ManyCore:
         for part in parts:
             while not part.started and part in self._running:
                 await self._wait()
+
+    async def add_all(self, describe: _Describe) -> None:
+        """Like `add`, for the whole topic. A tail that follows also gets each later partition."""
+        topic = await describe(self.topic)
+        await self.add(range(topic.partitions))
+        if self._follow and not self._stopped:
+            self._feeds.spawn(self._follow_growth(describe, topic))
 
     async def remove(self, partitions: Iterable[int]) -> None:
         for partition in partitions:
@@ -118,6 +132,18 @@ class ManyCore:
             self._readable.popleft()
         return None
 
+    async def _follow_growth(self, describe: _Describe, first: Topic) -> None:
+        while True:
+            await asyncio.sleep(_DESCRIBE_SECONDS)
+            # The partitions report an error that lasts, and a topic that was replaced.
+            with contextlib.suppress(QuorumError):
+                topic = await describe(self.topic)
+                if topic.topic_id != first.topic_id:
+                    return
+                for partition in range(first.partitions, topic.partitions):
+                    if partition not in self._parts:
+                        self._start(_Part(self.topic, partition, "earliest", follow=True))
+
     def _start(self, part: _Part) -> None:
         def on_events(events: list[Event | Position]) -> None:
             part.inbox.pending += events
@@ -129,6 +155,7 @@ class ManyCore:
             self._notify(part)
             self._running.discard(part)
 
+        part.cursor.stale_ok = self._stale_ok
         part.feed = Feed(part.cursor, on_events, on_end)
         self._parts[part.partition] = part
         self._running.add(part)

@@ -8,7 +8,8 @@
 
 A client and all that it makes belong to one event loop, and callbacks run in that loop. Any wait
 may be cancelled. A tail loses no record by that. A cancelled append is withdrawn if it was not sent
-yet, so its outcome is unknown, and the producer goes on.
+yet, so its outcome is unknown, and the producer goes on. The `send` of a shard or a named producer
+is never withdrawn, because later appends may depend on it.
 
 gRPC may log `PollerCompletionQueue` errors if two event loops use `grpc.aio`. The blocking
 interface counts as one.
@@ -26,12 +27,11 @@ from collections.abc import (
     Iterable,
     Mapping,
 )
-from types import TracebackType
 from typing import Any, Self
 
 from ._aio_kv import KV, Lock, Watch
 from ._backlog import BATCH_RECORDS
-from ._client import ClientCore, is_interrupt
+from ._client import ClientCore
 from ._consume_values import Batch, ConsumeOptions, GroupStart, calls_in_task
 from ._consumer import Consumer
 from ._credentials import Credentials, Path, Tls, Token
@@ -143,10 +143,10 @@ class Client(_Opens):
         return await self._core.alter_topic(name, config, topic_id)
 
     async def increase_partitions(
-        self, name: str, count: int, *, topic_id: int | None = None
+        self, name: str, count: int, *, topic_id: int | None = None, force: bool = False
     ) -> Topic:
-        """Adds empty partitions until the topic has `count`. Hashed keys lose their order."""
-        return await self._core.increase_partitions(name, count, topic_id)
+        """Adds empty partitions until the topic has `count`. A compacted topic needs `force`."""
+        return await self._core.increase_partitions(name, count, topic_id, force)
 
     async def increase_replicas(
         self, name: str, count: int, *, topic_id: int | None = None
@@ -189,16 +189,27 @@ class Client(_Opens):
         return Producer(self._core, core)
 
     def tail(
-        self, topic: str, partition: int, start: Start = "earliest", *, follow: bool = True
+        self,
+        topic: str,
+        partition: int,
+        start: Start = "earliest",
+        *,
+        follow: bool = True,
+        stale_ok: bool = False,
     ) -> "Tail":
         """Reads a partition. `await`, `async with` or the first read fixes the start."""
-        return Tail(self._core, topic, partition, start, follow)
+        return Tail(self._core, topic, partition, start, follow, stale_ok)
 
     def tail_many(
-        self, topic: str, partitions: Starts | None = None, *, follow: bool = True
+        self,
+        topic: str,
+        partitions: Starts | None = None,
+        *,
+        follow: bool = True,
+        stale_ok: bool = False,
     ) -> "TailMany":
         """Reads many partitions over one stream. It opens as a `tail` does."""
-        return TailMany(self._core, self._core.many(topic, follow), partitions)
+        return TailMany(self._core, self._core.many(topic, follow, stale_ok), partitions)
 
     def table(
         self,
@@ -304,10 +315,8 @@ class Client(_Opens):
         """Closes the client without a wait, as `Producer.abort` does."""
         await self._core.abort()
 
-    async def __aexit__(
-        self, kind: type[BaseException] | None, error: object, traceback: TracebackType | None
-    ) -> None:
-        await (self.abort() if is_interrupt(kind) else self.close(check=kind in (None, SystemExit)))
+    async def __aexit__(self, kind: type[BaseException] | None, *unused: object) -> None:
+        await self._core.end_block(kind)
 
     async def _open(self) -> None:
         await self._core.open()
@@ -383,7 +392,7 @@ class Producer:
         await self._core.flush(check)
 
     async def close(self, *, check: bool = True) -> None:
-        """Flushes, and ends the producer. So does `async with`, unless its task is cancelled."""
+        """Flushes, and ends the producer. So does `async with`, until a second cancellation."""
         await self._client.close_producer(self._core, check)
 
     async def abort(self) -> None:
@@ -393,10 +402,8 @@ class Producer:
     async def __aenter__(self) -> Self:
         return self
 
-    async def __aexit__(
-        self, kind: type[BaseException] | None, error: object, traceback: TracebackType | None
-    ) -> None:
-        await (self.abort() if is_interrupt(kind) else self.close(check=kind in (None, SystemExit)))
+    async def __aexit__(self, kind: type[BaseException] | None, *unused: object) -> None:
+        await self._client.end_block(kind, self._core)
 
     async def _admit(
         self,
@@ -435,7 +442,7 @@ class Shard(ShardBase):
         self, key: Data, old: Data | None, value: Data | None, *, also: Iterable[NewRecord] = ()
     ) -> Committed:
         """Like `put`, but raises ConflictError unless the key has the value `old`, where None means
-        absent. The shard goes on after a conflict. The records of `also` have no condition."""
+        absent. The shard goes on after a conflict. The values of `also` are not compared."""
         return await self._core.compare_and_set(key, old, value, list(also), ends_by_cancel=True)
 
     async def append_all(self, records: Iterable[NewRecord]) -> Committed:
@@ -469,9 +476,15 @@ class Tail(TailBase, _Opens):
     """An asynchronous iterator over the committed records of a partition."""
 
     def __init__(
-        self, client: ClientCore, topic: str, partition: int, start: Start, follow: bool
+        self,
+        client: ClientCore,
+        topic: str,
+        partition: int,
+        start: Start,
+        follow: bool,
+        stale_ok: bool,
     ) -> None:
-        reader, position = client.reader(topic, partition, start, follow)
+        reader, position = client.reader(topic, partition, start, follow, stale_ok)
         super().__init__(reader, f"{topic}:{partition}", position, start == "earliest")
         self._reader = reader
         self._client = client

@@ -1,5 +1,6 @@
 """Runs each command that a message suggests in bash, as it is printed, with a real node."""
 
+import datetime
 import os
 import subprocess
 import tempfile
@@ -9,12 +10,11 @@ import case_report
 import consume_test
 from consume_test import COMPACT
 from quorum_client import Batch, HandlerError, RefusedError
+from quorum_client._commands import suggest
 from support import WAIT, quorumctl, until
 
-REPEATS = "to start at the first retained record, which repeats every record, run: "
-CONTINUES = "is gone: .*; to continue at the first retained record, run: "
-# The exit code of quorumctl for a false condition.
-CONFLICT = 8
+# The exit codes of seek if it refuses, and if it finds nothing to move.
+REFUSED, CONFLICT = 5, 8
 
 
 class AdviceTest(consume_test.WithGroup):
@@ -40,6 +40,15 @@ class AdviceTest(consume_test.WithGroup):
         self.drain()
         self.assertEqual(self.values(0), list(wanted))
 
+    def start_again(self, line: str, *wanted: bytes) -> None:
+        """The repair refuses, because it would repeat each record. The operator must say so."""
+        self.shell(line, REFUSED)
+        self.shell(line.replace("--repair", "--to=earliest"))
+        self.batches.clear()
+        self.drain(start="latest")
+        self.shell(line, CONFLICT)
+        self.assertEqual(self.values(0), list(wanted))
+
     def new_input(self, config: dict[str, Any]) -> None:
         self.topic += "-other"
         self.client.create_topic(self.topic, config=config)
@@ -58,6 +67,7 @@ class AdviceTest(consume_test.WithGroup):
         self.topic, self.group = f"-{self.topic}", f"--{self.group}"
         self.client.create_topic(self.topic)
         self.shell(self.advice("does not exist"))
+        self.assertEqual(self.client.describe_topic(self.group).config["lead.grace.ms"], "300")
         self.client.increase_partitions(self.topic, 2)
         self.shell(self.advice("has 1 partitions"))
         self.append(self.topic, 0, "a", "bad", "b")
@@ -77,14 +87,18 @@ class AdviceTest(consume_test.WithGroup):
         self.drain()
         self.assertEqual(self.values(0), [b"small", b"large", None])
 
-    def test_odd_stored_bytes_reach_the_condition(self) -> None:
+    def test_an_invalid_name_gets_no_command(self) -> None:
+        self.assertEqual(suggest("x", "a", "-B._9" + "z" * 244), "; run: quorumctl x")
+        for name in ("", ".", "..", "a b", "$(id)", "a\n", "ä", "z" * 250):
+            self.assertEqual(suggest("x", "a", name), "", name)
+        self.group = "a;b"
+        self.assertEqual(self.advice("."), "")
+
+    def test_a_stored_value_that_is_no_position(self) -> None:
         self.append(self.topic, 0, "a")
-        for value in (b"it's $(false) \\ !x", b"-x\t\n\xff'\\a1", b"x" * 1024):
+        for value in (b"it's $(false) \\ !x", b"", b"a\0\n\xff", b"x" * 1025):
             self.store(0, value)
-            self.follow(self.advice(f"is no position.*{REPEATS}"), b"a")
-        for value in (b"", b"a\0", b"x" * 1025):
-            self.store(0, value)
-            self.assertEqual(self.advice('see docs/consume.md, "Start again"$'), "")
+            self.start_again(self.advice("is no position"), b"a")
 
     def test_a_failure_that_is_not_the_fault_of_the_record_suggests_no_skip(self) -> None:
         def close_pipe(batch: Batch) -> None:
@@ -105,14 +119,14 @@ class AdviceTest(consume_test.WithGroup):
         offset, _ = self.append(self.topic, 0, "a", "b")
         self.shell(f"quorumctl topic trim {self.topic}:0 --before={offset}")
         until("the record is gone", lambda: next(self.client.tail(self.topic, 0)).value == b"a")
-        self.follow(self.advice(CONTINUES), b"a", b"b")
+        self.follow(self.advice("is gone"), b"a", b"b")
 
     def test_a_restored_input_starts_at_its_first_restored_record(self) -> None:
         self.new_input({})
         self.append(self.topic, 0, "a", "b")
         self.drain()
         self.shell(self.backup())
-        self.follow(self.advice(f"is gone.*carry the group over.*otherwise, {REPEATS}"), b"a", b"b")
+        self.start_again(self.advice("TOPIC_REPLACED.*is gone"), b"a", b"b")
 
     def test_a_group_ahead_of_the_backup_continues_at_the_restored_end(self) -> None:
         self.new_input({})
@@ -124,21 +138,26 @@ class AdviceTest(consume_test.WithGroup):
         new_id = self.client.describe_topic(self.topic).topic_id
         self.store(0, self.stored(0).replace(b"%d" % old_id, b"%d" % new_id))
         self.client.producer().append(self.topic, "new")
-        self.follow(self.advice("to continue at the restored end, run: "), b"new")
+        self.follow(self.advice("is gone"), b"new")
 
-    def test_a_group_on_keys_gets_all_changes_behind_the_snapshot_and_none_of_it(self) -> None:
+    def test_a_group_on_keys_starts_behind_the_snapshot_only_if_it_is_told_to(self) -> None:
         self.new_input({**COMPACT, "history.ms": 86_400_000})
         self.client.kv(self.topic).put("state", "old")
         self.shell(self.backup())
         for value in ("a", "b"):
             self.client.producer().append(self.topic, value, key="k")
+        repair = self.advice("the group has no position, and a snapshot")
+        self.assertEqual((self.stored(0), self.batches), (None, []))
+        self.follow(repair, b"a", b"b")
+        self.store(0, None)
+        self.batches.clear()
         with self.assertLogs("quorum_client", "WARNING") as logs:
-            self.drain()
+            self.drain(start=datetime.datetime(2001, 1, 1, tzinfo=datetime.UTC))
         self.assertRegex("\n".join(logs.output), f"{self.topic}:0 .* starts at offset")
         self.assertEqual(self.values(0), [b"a", b"b"])
         topic_id = self.client.describe_topic(self.topic).topic_id
         self.store(0, f'{{"topicId":"{topic_id}","offset":"0"}}')
-        self.follow(self.advice(CONTINUES), b"a", b"b")
+        self.follow(self.advice("is gone"), b"a", b"b")
 
 
 if __name__ == "__main__":

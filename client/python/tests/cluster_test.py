@@ -154,6 +154,29 @@ class LeadTest(WithCluster):
         self.assertRaises(LookupError, self.client._thread.run, client.lead(self.topic, own))
         self.assertEqual(self.values(), [b"api", b"api+owner"])
 
+    def test_only_force_adds_partitions_that_would_hide_keys(self) -> None:
+        grow = self.client.increase_partitions
+        for policy in "compact", "snapshot":
+            self.client.create_topic(topic := f"grown-{policy}", config={"cleanup.policy": policy})
+            self.assertRaisesRegex(RefusedError, f"={policy}, .*force=True", grow, topic, 2)
+            self.assertEqual(self.client.describe_topic(topic).partitions, 1)
+            self.assertEqual(grow(topic, 2, force=True).partitions, 2)
+            self.assertEqual(grow(topic, 2).partitions, 2)
+
+    def test_only_a_stale_tail_reads_a_lone_survivor(self) -> None:
+        self.client.create_topic(self.topic)
+        self.client.producer().append(self.topic, "kept")
+        survivor = CLUSTER.leader(self.topic, 0)[0]
+        client = self.connect(survivor, direct=True)
+        for node in set(CLUSTER.addresses) - {survivor}:
+            CLUSTER.kill(node)
+        tail = client.tail(self.topic, 0, follow=False, stale_ok=True)
+        self.assertEqual([record.value for record in tail], [b"kept"])
+        tails = client.tail_many(self.topic, follow=False, stale_ok=True)
+        self.assertEqual([record.value for _, record in tails], [b"kept"])
+        hasty = self.connect(survivor, direct=True, timeout=3)
+        self.assertRaises(RefusedError, hasty.tail, self.topic, 0, follow=False)
+
     def test_tail_many_reads_each_partition_and_names_one_that_fails(self) -> None:
         self.client.create_topic(self.topic, 3)
         producer = self.client.producer()

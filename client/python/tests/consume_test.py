@@ -6,7 +6,6 @@ import itertools
 import json
 import logging
 import queue
-import re
 import subprocess
 import sys
 import threading
@@ -127,7 +126,7 @@ class ConsumeTest(WithGroup):
         self.drain(handle)
         self.assertEqual(self.values(0), [b"a", b"b"])
 
-    def test_a_bad_record_fails_alone_until_the_position_of_its_message_is_stored(self) -> None:
+    def test_a_bad_record_fails_alone_until_a_position_behind_it_is_stored(self) -> None:
         def handle(batch: Batch) -> None:
             if any(record.value == b"bad" for record in batch.records):
                 # An error of the handler's own topics must not end the member.
@@ -141,8 +140,9 @@ class ConsumeTest(WithGroup):
                          [(offsets[1], offsets[2]), (offsets[2], offsets[3]), (offsets[2],) * 2])
         self.append(self.topic, 1, "other")
         until("the other partition goes on", lambda: self.values(1))
-        command = rf"run: quorumctl put {self.group}:0 {self.topic} '(.*)' --if-value='.*'$"
-        self.store(0, re.search(command, str(errors[-1]))[1])
+        skip = f"--group={self.group} --skip={offsets[2]} --topic-id={self.topic_id}"
+        self.assertRegex(str(errors[-1]), f"run: quorumctl seek {skip} -- {self.topic}:0$")
+        self.store(0, json.dumps({"offset": offsets[3]}))
         until("the record is skipped", lambda: self.values(0) == [b"a", b"b", b"c"])
         self.stop.set()
         self.assertIsNone(running.result(WAIT))
@@ -231,7 +231,7 @@ class ConsumeTest(WithGroup):
             ('{"offset":"0","topicId":"1"}', RefusedError, "TOPIC_REPLACED.* is gone"),
         ]:
             self.store(0, value)
-            advice = f"{text}.*repeats every record, "
+            advice = f"{text}.*run: quorumctl seek --group={self.group} --repair -- {self.topic}:0$"
             self.assertRaisesRegex(kind, advice, self.drain)
             self.assertEqual((self.stored(0), self.batches), (value.encode(), []))
         self.store(0, None)
@@ -280,7 +280,7 @@ class ConsumeTest(WithGroup):
         self.append(self.topic, 2, "first")
         until("the new partition is read", lambda: self.values(2) == [b"first"])
         self.client.increase_partitions(self.topic, 4)
-        self.assertIn(f"topic alter {self.group} --partitions=4", str(running.exception(WAIT)))
+        self.assertIn(f"--partitions=4 --force -- {self.group}", str(running.exception(WAIT)))
 
     def test_a_deleted_input_ends_the_call(self) -> None:
         running = self.start()
@@ -293,12 +293,12 @@ class ConsumeTest(WithGroup):
             return self.client.create_topic(self.topic + name, partitions, config=config).name
 
         for topic, group, text in [
-            (self.topic, "missing", "topic create missing --partitions=2"),
+            (self.topic, "missing", "topic create --partitions=2 .* -- missing$"),
             ("missing", self.group, "UNKNOWN_TOPIC"),
             (self.topic, self.topic, "its own group"),
             (self.topic, made("plain", 2, {}), "needs cleanup.policy=compact"),
             (self.topic, made("keys", 2, {**COMPACT, "key.partitioner": "murmur2"}), "partitioner"),
-            (self.topic, made("small", 1, COMPACT), "small --partitions=2 --force$"),
+            (self.topic, made("small", 1, COMPACT), "--partitions=2 --force -- .*small$"),
             (f"{self.topic}small", self.group, "and no history.ms"),
             (made("zero", 1, {**COMPACT, "history.ms": "0"}), self.group, "and no history.ms"),
             (self.topic, made("pre", 2, {**COMPACT, "key.partitioner": "prefix"}), "partitioner"),
@@ -369,7 +369,7 @@ class ExamplesTest(WithNode):
             tail = self.client.tail("invoices", partition, follow=False)
             return [record.value for record in tail if record.key != b"position"]
 
-        self.client.create_topic("invoices", 2)
+        self.client.create_topic("invoices", 2, config={"lead.grace.ms": 300})
         wanted: list[bytes] = []
         for end in (subprocess.Popen.kill, subprocess.Popen.kill, subprocess.Popen.terminate):
             values = [b"%d" % number for number in range(len(wanted), len(wanted) + 300)]

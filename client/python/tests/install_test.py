@@ -100,7 +100,7 @@ class InstallTest(unittest.TestCase):
     def test_the_scheduler_decides_each_job_once_while_copies_come_and_go(self) -> None:
         node = self.enterContext(DevNode())
         client = self.enterContext(quorum_client.connect(node.address, timeout=WAIT))
-        client.create_topic("jobs", 4)
+        client.create_topic("jobs", 4, config={"lead.grace.ms": 300})
         producer, jobs = client.producer(), []
 
         def start(name: str) -> subprocess.Popen[bytes]:

@@ -79,6 +79,7 @@ class ClientTest(Refusals):
                      config=[*CONFIGS, None], topic_id=SIZES)
         for increase in (client.increase_partitions, client.increase_replicas):
             self.refuses(increase, {**topic, "count": 2}, name=NAMES, count=SIZES, topic_id=SIZES)
+        self.refuses(client.increase_partitions, {**topic, "count": 2}, force=FLAGS)
         self.refuses(client.delete_topic, topic, name=NAMES, topic_id=SIZES)
         self.refuses(client.describe_topic, topic, name=NAMES)
 
@@ -93,9 +94,10 @@ class ClientTest(Refusals):
     def test_readers(self) -> None:
         place = {"topic": "t", "partition": 0}
         self.refuses(self.client.tail, place, topic=NAMES, partition=PARTITIONS, start=STARTS,
-                     follow=FLAGS)
+                     follow=FLAGS, stale_ok=FLAGS)
         self.refuses(self.tail.poll, {}, timeout=[math.nan, "1"])
         self.refuses(self.client.tail_many, {"topic": "t"}, topic=NAMES, follow=FLAGS,
+                     stale_ok=FLAGS,
                      partitions=[3, "0,1", [0, -1], *({0: start} for start in STARTS)])
         saved = [{}, TableState({"k": "v"}, Position(1)), TableState(None, Position(1)),
                  TableState({}, -1), *(TableState({}, position) for position in POSITIONS)]

@@ -17,13 +17,15 @@ from quorum_client._groups import format_position, parse_position
 from quorum_client._partition_consumer import PartitionConsumer
 from quorum_client._v1.log_pb2 import TailResponse
 from scripted_lead_test import added, ending, grant, send
-from scripted_node import Talk, fail, refuse
+from scripted_node import Talk, refuse
 from support import WAIT, until
 
 START = {"progress": {"next_offset": 0, "high_watermark": 113, "topic_id": 7}}
 RESET = {"reset": {"snapshot": {"end_offset": 113}, "kind": "SNAPSHOT_KIND_RESTORED"},
          "resume_token": b"a", "last_epoch": 4}
+COMPACTED = {**RESET, "reset": {**RESET["reset"], "kind": "SNAPSHOT_KIND_COMPACTED"}}
 END = {"snapshot_end": {"next_offset": 113}}
+REPAIR = "; run: quorumctl seek --group=g --repair -- t:1$"
 
 
 def records(*offsets: int) -> dict[str, Any]:
@@ -31,9 +33,9 @@ def records(*offsets: int) -> dict[str, Any]:
     return {"records": {"batches": [batch], "next_offset": offsets[-1] + 1}, "last_epoch": 2}
 
 
-def restored(*offsets: int, old_node: bool = False) -> dict[str, Any]:
+def restored(*offsets: int, positionless: bool = False) -> dict[str, Any]:
     message = {**records(*offsets), "resume_token": b"b"}
-    if old_node:
+    if positionless:
         del message["records"]["next_offset"], message["last_epoch"]
     return message
 
@@ -83,8 +85,8 @@ class RestoredTailTest(scripts.Scripted):
         self.assertEqual([event for event, _ in events[4:]], [60, 114])
         self.assertTrue(events[0][0].restored)
 
-    def test_restored_records_of_an_older_node_stay_in_the_snapshot(self) -> None:
-        self.assertEqual(self.read(3, RESET, restored(50, old_node=True), END), [
+    def test_restored_records_without_positions_stay_in_the_snapshot(self) -> None:
+        self.assertEqual(self.read(3, RESET, restored(50, positionless=True), END), [
             (Reset(113, True), None), (50, None), (SnapshotEnd(113), Position(113, 4, 7))])
 
     def test_a_restored_snapshot_without_records_keeps_its_reset(self) -> None:
@@ -94,8 +96,8 @@ class RestoredTailTest(scripts.Scripted):
                          [(Reset(113, True), None), (quorum.SnapshotPiece(b"x"), None), end])
 
     def test_no_position_lies_inside_a_snapshot_wherever_the_node_starts_again(self) -> None:
-        streams = [[RESET, restored(50, old_node=old), restored(60, old_node=old), END]
-                   for old in (False, True)]
+        streams = [[RESET, *(restored(one, positionless=bare) for one in (50, 60)), END]
+                   for bare in (False, True)]
         for first, second, cut in itertools.product(streams, streams, range(4)):
             cursor, inside, offsets = Cursor("t", 0, "earliest", True), False, []
             for message in [START, *first[:cut], *second]:
@@ -117,12 +119,13 @@ class RestoredTailTest(scripts.Scripted):
 
 class Consuming(scripts.Scripted):
     options: dict[str, Any] = {}
+    input_config: dict[str, str] = {}
 
     def setUp(self) -> None:
         super().setUp()
         self.enterContext(mock.patch("quorum_client._backlog.BATCH_RECORDS", 2))
         self.enterContext(mock.patch.object(logging.getLogger("quorum_client"), "disabled", True))
-        self.node.configs["g"] = {"cleanup.policy": "compact"}
+        self.node.configs = {"g": {"cleanup.policy": "compact"}, "t": self.input_config}
         self.batches: queue.Queue[quorum.Batch] = queue.Queue()
         self.errors: queue.Queue[BaseException] = queue.Queue()
         self.go = threading.Event()
@@ -149,13 +152,6 @@ class Consuming(scripts.Scripted):
 
     def stored(self) -> list[Position]:
         return [parse_position(batch[3][0]) for batch in self.node.batches()]
-
-    def name_first_retained(self, *messages: dict[str, Any]) -> None:
-        """Answers the tail with which the member finds the position for its advice."""
-        self.many = self.many or self.node.manys.get(timeout=WAIT)
-        (feed,) = added(self.many)
-        self.assertTrue(feed.tail.earliest)
-        send(self.many, feed.id, START, *messages)
 
 
 class BacklogTest(Consuming):
@@ -193,47 +189,49 @@ class BacklogTest(Consuming):
 
     def test_a_restored_record_without_a_position_never_reaches_the_handler(self) -> None:
         feed = self.open(1)
-        send(self.many, feed, START, RESET, restored(50, old_node=True))
-        self.assertIn("0.8.0", str(self.errors.get(timeout=WAIT)))
+        send(self.many, feed, START, RESET, restored(50, positionless=True))
+        self.assertRegex(str(self.errors.get(timeout=WAIT)), REPAIR)
         self.assertEqual((self.stored(), self.batches.qsize()), ([], 0))
 
     def test_records_before_a_reset_are_handled_and_nothing_is_skipped(self) -> None:
         feed, reset = self.open(1), {"reset": {"start_offset": 8}}
-        self.open(2)
         send(self.many, feed, START, records(0), reset, records(8))
-        self.name_first_retained(reset, records(8))
         error = self.errors.get(timeout=WAIT)
         self.assertIsInstance(error, RecordsGoneError)
         self.assertIn(f"{format_position(Position(1, 2, 7))} is gone", str(error))
-        self.assertRegex(str(error), """first retained record, run: quorumctl put g:1 t """
-                         """'{"topicId":"7","offset":"8"}' --if-value='.*"offset":"1".*'$""")
+        self.assertRegex(str(error), REPAIR)
         self.assertEqual((self.offsets(), self.batches.qsize()), ([0], 0))
         self.assertEqual(self.stored()[-1].offset, 1)
 
-    def test_a_position_above_the_end_is_lost_only_if_a_node_says_so(self) -> None:
+    def test_a_position_above_the_end_is_gone(self) -> None:
         self.node.rows[b"t"] = {"value": format_position(Position(21, 2, 7))}
-        self.node.reads.append(fail("DATA_LOSS", "RECORDS_LOST", restored_end="18"))
         grant(self.talk, 1, 9)
-        error = self.errors.get(timeout=WAIT)
-        self.assertEqual(error.reason, "RECORDS_LOST")
-        self.assertRegex(str(error), "; to continue at the restored end, run: quorumctl put g:1 t "
-                                     """'{"topicId":"7","offset":"18"}' --if-value='.*'$""")
-        (read,) = self.node.read_requests
-        self.assertEqual((read.offset, read.last_epoch, read.topic_id, read.restored_offsets),
-                         (21, 2, 7, True))
-        grant(self.talk, 2, 9)
-        self.name_first_retained(records(0))
-        self.assertRegex(str(self.errors.get(timeout=WAIT)), "the log ends at.*repeats every")
+        self.assertRegex(str(self.errors.get(timeout=WAIT)), f"the log ends at offset 0{REPAIR}")
         self.assertEqual(self.stored(), [])
 
     def test_lost_records_pause_the_partition(self) -> None:
         feed = self.open(1)
-        self.open(2)
         send(self.many, feed, START, records(0))
         self.many.say(entries=[{"id": feed, "end": ending("RECORDS_LOST")}])
-        self.name_first_retained(records(0))
-        self.assertEqual(self.errors.get(timeout=WAIT).reason, "RECORDS_LOST")
+        self.assertRegex(str(self.errors.get(timeout=WAIT)), f"^RECORDS_LOST.*{REPAIR}")
         self.assertTrue(self.talk.hear().HasField("release"))
+
+
+class CompactedInputTest(Consuming):
+    input_config = {"cleanup.policy": "compact", "history.ms": "1000"}
+
+    def test_a_new_group_does_not_skip_the_records_of_a_snapshot(self) -> None:
+        feed = self.open(1)
+        send(self.many, feed, START, COMPACTED, restored(50, positionless=True), END, records(113))
+        self.assertIsInstance(error := self.errors.get(timeout=WAIT), RecordsGoneError)
+        self.assertRegex(str(error), f"has no position.*below offset 113{REPAIR}")
+        self.assertEqual((self.stored(), self.batches.qsize()), ([], 0))
+
+    def test_a_new_group_passes_an_empty_snapshot(self) -> None:
+        feed = self.open(1)
+        send(self.many, feed, START, COMPACTED, END, records(113))
+        self.assertEqual((self.offsets(), self.stored()[0].offset), ([113], 113))
+        self.assertTrue(self.errors.empty())
 
 
 class IntervalTest(Consuming):
@@ -267,19 +265,18 @@ class IntervalTest(Consuming):
         self.assertEqual(self.many.hear().remove, [feed])
         self.assertEqual(self.stored_offsets(), [0])
 
-    def test_the_skip_of_a_record_has_the_last_position_as_its_condition(self) -> None:
+    def test_the_position_is_stored_before_a_skip_is_suggested(self) -> None:
         feed = self.handle_two_batches()
         send(self.many, feed, records(13))
         self.assertRegex(str(self.errors.get(timeout=WAIT)),
-                         'skip.*"offset":"14".*--if-value=.*"offset":"3"')
+                         "run: quorumctl seek --group=g --skip=13 --topic-id=7 -- t:1$")
         self.assertEqual(self.stored_offsets(), [0, 3])
 
     def test_a_gone_position_is_stored_before_its_advice(self) -> None:
         feed, reset = self.handle_two_batches(), {"reset": {"start_offset": 8}}
-        self.open(2)
         send(self.many, feed, reset)
-        self.name_first_retained(reset, records(8))
-        self.assertRegex(str(self.errors.get(timeout=WAIT)), '--if-value=.*"offset":"3"')
+        self.assertRegex(str(self.errors.get(timeout=WAIT)), f'"offset":"3".*{REPAIR}')
+        self.assertEqual(self.stored_offsets(), [0, 3])
 
     def test_a_failed_store_suggests_no_skip(self) -> None:
         feed = self.handle_two_batches()

@@ -1,6 +1,7 @@
 """Tests `lead` and `tail_many` with a node that the test plays."""
 
 import asyncio
+import datetime
 import queue
 import signal
 import threading
@@ -64,10 +65,12 @@ def alive(talk: Talk) -> None:
     talk.say(alive={"number": talk.heartbeats.get(timeout=WAIT)})
 
 
-def joined(talk: Talk, *claims: tuple[int, int], timeout: int = TIMEOUT) -> None:
+def joined(
+    talk: Talk, *claims: tuple[int, int], timeout: int = TIMEOUT, interval: float = TIMEOUT
+) -> None:
     talk.say(joined={
         "claims": held(*claims)["partitions"], "topic_id": 7, "timeout": {"seconds": timeout},
-        "heartbeat_interval": {"seconds": TIMEOUT}, "partition_count": 3,
+        "heartbeat_interval": datetime.timedelta(seconds=interval), "partition_count": 3,
     })
 
 
@@ -474,6 +477,29 @@ class TailManyTest(Scripted):
         self.assertEqual((error.reason, error.metadata["partition"]), ("ACCESS_DENIED", "0"))
         self.assertEqual(next(tails)[0], 2)
         self.assertEqual([add.tail.partition for add in added(many)], [1])
+
+    def open_topic(self) -> tuple[quorum.TailMany, Talk]:
+        self.enterContext(mock.patch("quorum_client._tail_many._DESCRIBE_SECONDS", 0.01))
+        opening = self.pool.submit(self.client.tail_many, "t")
+        many = self.node.manys.get(timeout=WAIT)
+        many.say(entries=[{"id": add.id, "response": CAUGHT_UP} for add in added(many)])
+        return opening.result(WAIT), many
+
+    def test_a_whole_topic_gets_each_new_partition_from_its_start(self) -> None:
+        tails, many = self.open_topic()
+        tails.remove([1])
+        for count in (4, 5):
+            self.node.partition_count = count
+            (add,) = added(many)
+            self.assertEqual((add.tail.partition, add.tail.earliest), (count - 1, True))
+            send(many, add.id, row(0, b"new"))
+            self.assertEqual(next(tails)[0], count - 1)
+
+    def test_it_gets_no_partition_of_a_topic_that_has_taken_the_name(self) -> None:
+        tails, many = self.open_topic()
+        self.node.topic_id, self.node.partition_count = 8, 4
+        self.assertRaises(queue.Empty, many.heard.get, timeout=0.3)
+        tails.close()
 
     def test_a_slow_reader_takes_no_more_messages(self) -> None:
         tails, many, feeds = self.open(1)

@@ -101,7 +101,7 @@ def _talks(talks: queue.Queue[Talk], request: Any, answer: Any) -> Any:
 class ScriptedNode:
     """Each request of an append runs the next step of `appends`, and commits if that returns. Each
     Tail takes the next list of `tails`, with messages and steps, and then stays silent. So does
-    each WatchOwners with `watches`. DescribeCluster, ListOffsets, Get, Read and History run steps.
+    each WatchOwners with `watches`. DescribeCluster, ListOffsets, Get and History run steps.
 
     Txn and Commit run the steps of `writes`, and one that returns True marks a duplicate. Each
     Watch of keys takes a list of `key_watches`. AwaitTurn runs the steps of `turns`, and calls
@@ -112,6 +112,8 @@ class ScriptedNode:
         self.cluster = cluster
         self.leader_id = 0
         self.partition_count = 3
+        # The id that DescribeTopic gives.
+        self.topic_id = 7
         # The settings of each topic.
         self.configs: dict[str, dict[str, str]] = {}
         self.describes: collections.deque[Step] = collections.deque()
@@ -120,8 +122,6 @@ class ScriptedNode:
         self.watches: collections.deque[list[Any]] = collections.deque()
         self.appends: collections.deque[Step] = collections.deque()
         self.tails: collections.deque[list[Any]] = collections.deque()
-        self.reads: collections.deque[Step] = collections.deque()
-        self.read_requests: list[log_pb2.ReadRequest] = []
         self.gets: collections.deque[Step] = collections.deque()
         self.get_requests: list[log_pb2.GetRequest] = []
         # The fields of the record that Get returns for a key.
@@ -170,7 +170,6 @@ class ScriptedNode:
                 "InitProducer": unary(self._init),
                 "ListOffsets": unary(self._list_offsets),
                 "Get": unary(self._get),
-                "Read": unary(self._read, log_pb2.ReadRequest.FromString),
                 "AppendBatch": unary(self._append),
                 "AppendStream": grpc.stream_stream_rpc_method_handler(self._stream),
                 "Tail": grpc.unary_stream_rpc_method_handler(self._tail),
@@ -216,12 +215,6 @@ class ScriptedNode:
         )
         return answer.SerializeToString()
 
-    def _read(self, request: Any, context: Any) -> bytes:
-        self.read_requests.append(request)
-        if self.reads:
-            self.reads.popleft()(context)
-        return b""
-
     def _watch(self, data: bytes, context: Any) -> Iterator[bytes]:
         for step in [*(self.watches.popleft() if self.watches else []), Hold()]:
             if callable(step):
@@ -264,7 +257,7 @@ class ScriptedNode:
 
     def _describe(self, data: bytes, context: Any) -> bytes:
         config = self.configs.get(admin_pb2.DescribeTopicRequest.FromString(data).name)
-        topic = {"topic_id": 7, "partition_count": self.partition_count, "config": config}
+        topic = dict(topic_id=self.topic_id, partition_count=self.partition_count, config=config)
         return admin_pb2.DescribeTopicResponse(topic=topic).SerializeToString()
 
     def _init(self, data: bytes, context: Any) -> bytes:

@@ -12,10 +12,9 @@ from unittest import mock
 import case_report
 import scripted_consume_test as consuming
 import scripted_lead_test as scripts
-from quorum_client import Owners
 from quorum_client._member import Member
 from quorum_client._pace import BatchLimit
-from quorum_client._stalls import LOOK_SECONDS, StallNotices, UnownedWatch
+from quorum_client._stalls import LOOK_SECONDS, StallNotices, Unowned
 from scripted_consume_test import START, records
 from scripted_lead_test import grant, held, send
 from scripted_node import Hold, fail, refuse
@@ -65,21 +64,8 @@ class NoticesTest(unittest.TestCase):
         self.assertEqual(self.warnings([{0: "a"}, {0: "a"}, {}] * 5), [])
         self.assertEqual(self.warnings([{number: "a"} for number in range(9)]), [])
 
-
-class UnownedWatchTest(unittest.TestCase):
-    def questions(self, members: int, *unowned: int) -> list[int]:
-        """The numbers of the looks that ask the coordinator."""
-        watch, looks = UnownedWatch(), []
-        for number in range(50):
-            if watch.look():
-                looks.append(number)
-                watch.note(Owners((mock.Mock(),) * members, unowned, 3))
-        return looks
-
-    def test_a_large_group_asks_rarely_except_to_confirm_a_suspicion(self) -> None:
-        self.assertEqual(self.questions(3)[:3], [0, 2, 4])
-        self.assertEqual(self.questions(400), [0, 40])
-        self.assertEqual(self.questions(400, 1, 2), [0, 1, 2, 42])
+    def test_the_time_that_the_coordinator_names_counts_as_waited(self) -> None:
+        self.assertEqual(self.warnings([{Unowned(1, 5): "a"}] * 5), [2.5, 12.5])
 
 
 class Warns(unittest.TestCase):
@@ -156,17 +142,17 @@ class LeadTest(Warns, scripts.Scripted):
         with self.warns("lead t in group lead is blocked", "UNAVAILABLE"):
             self.node.close()
 
-    def test_a_member_that_lacks_partitions_names_only_those_that_are_unowned(self) -> None:
-        owners = mock.AsyncMock(return_value=Owners((), (), 3))
-        self.enterContext(mock.patch("quorum_client._member.describe_owners", owners))
+    def test_an_unowned_partition_is_named_while_the_coordinator_names_it(self) -> None:
         self.lead()
-        self.own(self.admit(), 0, 9)
-        until("the member asks", lambda: owners.call_count)
-        with self.assertNoLogs("quorum_client", "WARNING"):
-            enough = owners.call_count + 5
-            until("five more questions", lambda: owners.call_count > enough)
-        with self.warns("blocked", "t:2: it stays unowned"):
-            owners.return_value = Owners((), (2,), 3)
+        talk, _ = self.join()
+        scripts.joined(talk, interval=0.01)
+        unowned = {"partition": 2, "duration": {"seconds": 5}, "reason": "the disk is full"}
+        member = member_of(self.client)
+        for end in lambda: scripts.alive(talk), lambda: talk.end(fail("UNAVAILABLE")):
+            with self.warns("blocked", "t:2: the partition stays unowned: the disk is full"):
+                talk.say(alive={"number": talk.heartbeats.get(timeout=WAIT), "unowned": unowned})
+            end()
+            until("the obstacle is gone", lambda: "unowned" not in str(member.stalls().values()))
 
     def test_a_stop_without_a_revoke_ends_after_both_timeouts(self) -> None:
         leading = self.lead(stop=(stop := threading.Event()))

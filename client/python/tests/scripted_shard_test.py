@@ -202,6 +202,24 @@ class SendTest(Scripted):
         self.assert_released(talk, 0, 9)
         self.assertEqual(last.result().offset, 2)
 
+    def test_a_revoke_withdraws_no_send_whose_future_the_function_awaits(self) -> None:
+        async def own(shard: aio.Shard) -> None:
+            await shard.send(NewRecord("first"))
+            await asyncio.to_thread(hold.reached.wait, WAIT)
+            result = await shard.send(NewRecord("result"))
+            await shard.send(NewRecord("position"))
+            self.shards.put(result)
+            await result
+
+        hold = self.hold()
+        self.lead_async(own)
+        result = self.own(talk := self.admit(), 0, 9)
+        talk.say(revoke=held((0, 9)))
+        until("the function is cancelled", result.cancelled)
+        hold.go.set()
+        self.assert_released(talk, 0, 9)
+        self.assertEqual(self.node.batches()[-1][3], [b"result", b"position"])
+
 
 class ChangesTest(Scripted):
     def test_each_loop_gets_each_changed_key_and_ends_with_the_shard(self) -> None:
@@ -279,6 +297,18 @@ class FailureTest(Scripted):
         many.say(entries=[{"id": feed, "end": ending("ACCESS_DENIED")}])
         self.assertEqual(leading.exception(WAIT).reason, "ACCESS_DENIED")
         self.assertEqual(self.errors.qsize(), 1)
+
+    def test_a_failed_table_serves_no_old_rows(self) -> None:
+        self.lead(table=True)
+        grant(self.admit(), 0, 9, data_end=1)
+        many, feed = self.open_table()
+        send(many, feed, row(0, b"k"))
+        table = (shard := self.shards.get(timeout=WAIT)).table
+        self.assertEqual(table["k"], b"v")
+        many.say(entries=[{"id": feed, "end": ending("TOPIC_REPLACED")}])
+        self.assertTrue(shard.wait(WAIT))
+        for use in lambda: table.get("k"), lambda: len(table), table.items, table.state:
+            self.assertRaisesRegex(RefusedError, "TOPIC_REPLACED", use)
 
     def hang(self, **options: Any) -> tuple[Talk, threading.Event]:
         """Returns when the member has reported the function of partition 0."""

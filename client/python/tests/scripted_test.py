@@ -87,6 +87,64 @@ class ProducerTest(Scripted):
             self.assertRaises(later, producer.init, "t", partition)
         self.assertEqual(len(self.node.requests), 3)
 
+    def test_nothing_commits_behind_a_failed_send_of_a_named_producer(self) -> None:
+        producer, hold = self.connect().producer("me", batch_bytes_max=1), self.hold()
+        self.node.appends.append(refuse("RECORD_TOO_LARGE", "INVALID_ARGUMENT"))
+        first, result, position = (producer.send("t", value, partition=0) for value in "abc")
+        self.assertFalse(result.cancel())
+        hold.go.set()
+        self.assertRaisesRegex(RefusedError, "^RECORD_TOO_LARGE", producer.flush)
+        self.assertEqual(first.result().offset, 0)
+        self.assertRaisesRegex(RefusedError, "an earlier send", position.result)
+        self.assertRaisesRegex(RefusedError, "an earlier", producer.append, "t", "d", partition=0)
+        producer.append("t", "e", partition=1)
+        self.assertEqual([batch[3] for batch in self.node.batches()], [[b"a"], [b"b"], [b"e"]])
+
+    def test_a_send_that_gets_no_id_ends_a_named_producer_too(self) -> None:
+        producer = self.connect().producer("me", timeout=0.5)
+        self.node.withholds_ids = True
+        self.assertRaises(RefusedError, producer.send("t", "a", partition=0).result)
+        self.node.withholds_ids = False
+        self.assertRaisesRegex(RefusedError, "an earlier", producer.append, "t", "b", partition=0)
+
+    def test_a_named_producer_goes_on_after_a_refusal_that_its_caller_has_awaited(self) -> None:
+        producer = self.connect().producer("me")
+        self.node.appends.append(refuse("RECORD_TOO_LARGE", "INVALID_ARGUMENT"))
+        self.assertRaises(RefusedError, producer.append, "t", "a", partition=0)
+        self.assertRaises(RefusedError, producer.send, "t", bytes(16 << 20), partition=0)
+        self.assertEqual(producer.send("t", "b", partition=0).result().offset, 0)
+
+    def test_a_client_that_closes_refuses_new_sends_and_reports_the_gravest_failure(self) -> None:
+        def is_closed(producer: quorum.Producer) -> bool:
+            return producer._core._closed is not None
+
+        client, holds = self.connect(), [Hold(), Hold()]
+        producers = [client.producer() for _ in holds]
+        for producer, hold, end in zip(
+            producers, holds, [refuse("RESTORING"), fail("DATA_LOSS")], strict=True
+        ):
+            self.node.appends.append(lambda call, steps=(hold, end): [one(call) for one in steps])
+            producer.send("t", "a", partition=0)
+            self.assertTrue(hold.reached.wait(WAIT))
+        closing = self.enterContext(ThreadPoolExecutor()).submit(client.close)
+        self.addCleanup(client.abort)
+        until("all producers are closed", lambda: all(map(is_closed, producers)))
+        self.assertRaisesRegex(RefusedError, "closed", producers[1].send, "t", "b", partition=0)
+        self.assertRaisesRegex(RefusedError, "closed", client.producer)
+        for hold in holds:
+            hold.go.set()
+        self.assertRaises(UnknownOutcomeError, closing.result, WAIT)
+        client.close()
+
+    def test_a_block_that_raises_still_flushes_and_logs_a_failed_send(self) -> None:
+        for kind in KeyError, KeyboardInterrupt:
+            self.node.appends.append(refuse("RESTORING"))
+            with self.assertLogs("quorum_client", "ERROR") as logs, self.assertRaises(kind):
+                with self.connect() as client:
+                    client.producer().send("t", "a", partition=0)
+                    raise kind
+            self.assertIn("a send has failed: RESTORING", logs.output[-1])
+
     def test_appends_gather_while_a_batch_is_on_its_way(self) -> None:
         producer = self.connect().producer(batch_bytes_max=20, timeout=100 * WAIT)
         hold = self.hold()
@@ -328,7 +386,7 @@ class AsyncioTest(Scripted, unittest.IsolatedAsyncioTestCase):
         self.assertEqual([len(entries) for _, entries in self.node.requests], [1, 1, 1, 3])
 
     async def test_cancelled_appends_keep_the_sequence_whole(self) -> None:
-        producer, hold = self.client.producer("me"), self.hold()
+        producer, hold = self.client.producer(), self.hold()
         sent = asyncio.create_task(producer.append("t", "sent", partition=0))
         await self.reached(hold)
         withdrawn = await producer.send("t", "withdrawn", partition=0)
@@ -339,20 +397,46 @@ class AsyncioTest(Scripted, unittest.IsolatedAsyncioTestCase):
         await producer.close()
         self.assertEqual(self.node.batches(), [(1, 0, 0, [b"sent"]), (1, 0, 1, [b"next"])])
 
-    async def test_a_cancelled_block_does_not_wait_and_leaves_no_task(self) -> None:
-        hold, futures = self.hold(), []
+    async def test_a_cancelled_send_of_a_named_producer_leaves_no_gap(self) -> None:
+        producer, hold = self.client.producer("me", batch_bytes_max=1), self.hold()
+        await producer.send("t", "first", partition=0)
+        await self.reached(hold)
+        (await producer.send("t", "result", partition=0)).cancel()
+        await producer.send("t", "position", partition=0)
+        hold.go.set()
+        await producer.close()
+        values = [batch[3] for batch in self.node.batches()]
+        self.assertEqual(values, [[b"first"], [b"result"], [b"position"]])
+
+    async def cancel_block(self, hold: Hold) -> tuple[asyncio.Task[None], list[Any]]:
+        """Cancels a block with one send on its way, and one behind it."""
+        futures = []
 
         async def work() -> None:
-            async with self.client, self.client.producer() as producer:
-                futures.append(await producer.send("t", "a", partition=0))
+            async with self.client, self.client.producer(batch_bytes_max=1) as producer:
+                futures.extend([await producer.send("t", value, partition=0) for value in "ab"])
                 await asyncio.Event().wait()
 
         task = asyncio.create_task(work())
         await self.reached(hold)
         task.cancel()
+        await asyncio.sleep(0)
+        return task, futures
+
+    async def test_a_cancelled_block_waits_for_its_sends(self) -> None:
+        task, futures = await self.cancel_block(hold := self.hold())
+        hold.go.set()
         await asyncio.wait([task])
         self.assertTrue(task.cancelled())
-        self.assertIsInstance(futures[0].exception(), UnknownOutcomeError)
+        self.assertEqual([future.result().offset for future in futures], [0, 1])
+
+    async def test_a_second_cancellation_abandons_the_sends_and_leaves_no_task(self) -> None:
+        task, futures = await self.cancel_block(self.hold())
+        task.cancel()
+        await asyncio.wait([task])
+        self.assertTrue(task.cancelled())
+        outcomes = [type(future.exception()) for future in futures]
+        self.assertEqual(outcomes, [UnknownOutcomeError, RefusedError])
         self.assertNotIn("quorum_client", repr(asyncio.all_tasks()))
 
     async def test_a_cancelled_read_loses_no_record_and_keeps_its_stream(self) -> None:
