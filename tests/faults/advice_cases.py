@@ -9,13 +9,10 @@ from local_cluster import WAIT_SECONDS
 from network import Cluster
 from scene import Scene, case
 
-CONDITION_FAILED = 8
-START_AGAIN = "to start at the first retained record, which repeats every record"
-CONTINUE = "to continue at the first retained record"
+# The exit codes of seek if it refuses, and if it finds nothing to move.
+REFUSED, CONDITION_FAILED = 5, 8
 ODD_VALUES = (b"it's  $HOME `id` \"!\" * ; #", b"a\tb\n", b"\\'\xff\x01a", "grüß".encode(),
-              b"x, run: quorumctl y", b"--help", b"%s {0} \\n", b"x" * 1024)
-# No argument can carry these, or a message would grow too long.
-UNQUOTABLE_VALUES = (b"", b"a\0b", b"x" * 1025)
+              b"x, run: quorumctl y", b"--help", b"%s {0} \\n", b"", b"a\0b", b"x" * 1025)
 
 
 def _paste(cluster: Cluster, command: str) -> subprocess.CompletedProcess[str]:
@@ -30,16 +27,37 @@ def _expect(scene: Scene, cluster: Cluster, command: str, code: int) -> None:
     scene.assertEqual(done.returncode, code, f"{command}: {done.stderr}")
 
 
-def follow_advice(scene: Scene, group: Consumers, partition: int, purpose: str) -> str:
-    """Runs the command that ends the partition's failure, twice, and returns it."""
-    lead_in = f"{purpose}, run: "
-    message = group.wait(f"partition {partition} has the advice {purpose}", lambda: [
-        one for one in group.failures(partition) if lead_in in one])[-1]
-    command = message.split(lead_in, 1)[1]
+def seek(group: Consumers, partition: int, skip: int | None = None) -> str:
+    """The command that each library must suggest: a repair, or else the skip of this offset."""
+    action = "--repair" if skip is None else f"--skip={skip} --topic-id={group.topic_id()}"
+    place = f"{group.input.topic}:{partition}"
+    return f"quorumctl seek --group={group.positions.topic} {action} -- {place}"
+
+
+def _await_advice(group: Consumers, partition: int, skip: int | None = None) -> str:
+    command = seek(group, partition, skip)
+    end = f"run: {command}"
+    group.wait(f"a failure ends with {end}", lambda: any(
+        one.endswith(end) for one in group.failures(partition)))
     group.wait("a line of the log ends with the command", lambda: any(
-        line.endswith(command) for one in group.input.drivers for line in one.logged(lead_in)))
+        line.endswith(end) for one in group.input.drivers for line in one.logged(end)))
+    return command
+
+
+def follow_advice(scene: Scene, group: Consumers, partition: int, skip: int | None = None) -> str:
+    """Runs the command that ends the partition's failure, twice, and returns it."""
+    command = _await_advice(group, partition, skip)
     _expect(scene, group.input.cluster, command, 0)
     _expect(scene, group.input.cluster, command, CONDITION_FAILED)
+    return command
+
+
+def _start_again(scene: Scene, group: Consumers, partition: int) -> str:
+    """The suggested repair refuses to repeat each record, so the operator must ask for that."""
+    command, before = _await_advice(group, partition), group.stored(partition)
+    _expect(scene, group.input.cluster, command, REFUSED)
+    scene.assertEqual(group.stored(partition), before)
+    _expect(scene, group.input.cluster, command.replace("--repair", "--to=earliest"), 0)
     return command
 
 
@@ -58,7 +76,7 @@ def _check_repairs(scene: Scene, group: Consumers, commands: dict[int, str],
 
 @case()
 def advice_with_odd_names_and_values(scene: Scene) -> None:
-    values = dict(enumerate(ODD_VALUES + UNQUOTABLE_VALUES, 1))
+    values = dict(enumerate(ODD_VALUES, 1))
     group = Consumers(scene, 1 + len(values), replicas=1, prefix="--x.")
     poison, good = group.append(0, "poison", "x")
     group.store(0, b'{ "offset":\t"%d",  "note": "it\'s \\\\ $HOME \xc3\xbc" }\n' % poison)
@@ -67,16 +85,9 @@ def advice_with_odd_names_and_values(scene: Scene) -> None:
         group.store(partition, value)
     # A deleted position would skip all records with this option.
     member = group.join("a", "latest")
-    commands, wanted = {0: follow_advice(scene, group, 0, "to skip the record")}, {0: [good]}
-    for partition, value in values.items():
-        if value in ODD_VALUES:
-            commands[partition] = follow_advice(scene, group, partition, START_AGAIN)
-            wanted[partition] = logs[partition]
-        else:
-            message = group.wait("the partition fails", lambda: group.failures(partition))[0]
-            scene.assertIn('docs/consume.md, "Start again"', message)
-            scene.assertNotIn("quorumctl", message)
-    _check_repairs(scene, group, commands, wanted)
+    commands = {0: follow_advice(scene, group, 0, skip=poison)}
+    commands |= {partition: _start_again(scene, group, partition) for partition in values}
+    _check_repairs(scene, group, commands, {0: [good]} | logs)
     member.leave()
 
 
@@ -90,10 +101,9 @@ def advice_on_trimmed_input(scene: Scene) -> None:
         group.trim(partition, logs[partition][3])
         group.store(partition, value)
     member = group.join("a", "latest")
-    commands = {partition: follow_advice(scene, group, partition, purpose)
-                for partition, purpose in enumerate([CONTINUE, START_AGAIN, START_AGAIN])}
+    commands = {0: follow_advice(scene, group, 0)}
+    commands |= {partition: _start_again(scene, group, partition) for partition in (1, 2)}
     scene.assertIn("is gone", group.failures(0)[0])
-    scene.assertIn(group.topic_id(), commands[0])
     _check_repairs(scene, group, commands, {one: logs[one][3:] for one in commands})
     member.leave()
 
@@ -114,43 +124,62 @@ def advice_on_restored_input(scene: Scene) -> None:
     group.store(2, b"?")
 
     member = group.join("b", "latest")
-    carry_over = ('if the topic was restored, carry the group over (docs/consume.md, '
-                  f'"Carry a group over a restore"); otherwise, {START_AGAIN}')
-    purposes = [carry_over, "to continue at the restored end", START_AGAIN]
-    commands = {partition: follow_advice(scene, group, partition, purpose)
-                for partition, purpose in enumerate(purposes)}
+    commands = {1: follow_advice(scene, group, 1)}
+    commands |= {partition: _start_again(scene, group, partition) for partition in (0, 2)}
     _check_repairs(scene, group, commands,
                    {0: restored[0] + new[0], 1: new[1], 2: restored[2] + new[2]})
     member.leave()
 
 
-@case()
-def advice_on_compacted_input(scene: Scene) -> None:
-    """The position of 0 is in the snapshot, and that of 1 is invalid. Partition 2 is new to the
-    group, so it starts behind the snapshot by itself."""
-    group = Consumers(scene, 3, replicas=1, input_config=COMPACT | {"segment.bytes": "4096"})
+def _behind_snapshots(scene: Scene) -> tuple[Consumers, dict[int, list[int]]]:
+    """Each partition begins with a snapshot, which only in partition 3 is empty. Also returns the
+    offsets of the changes behind each."""
+    group = Consumers(scene, 4, replicas=1, input_config=COMPACT | {"segment.bytes": "4096"})
     keys = group.input
-    first = [keys.put(partition, {b"a": b"1", b"b": os.urandom(5000)}) for partition in range(3)]
-    for partition in range(3):
+    rows = [{b"a": b"1", b"b": os.urandom(5000)}] * 3 + [{b"a": None, os.urandom(5000): None}]
+    first = [keys.put(partition, one) for partition, one in enumerate(rows)]
+    for partition in range(4):
         group.await_gone(partition, first[partition] + 1)
     keys.ask("Admin", "AlterTopic", name=keys.topic, config={"history.ms": "3600000"})
     for node in keys.cluster.addresses:
         group.wait("the node has the setting", lambda: "history.ms" in keys.ask(
             "Admin", "DescribeTopic", node, name=keys.topic).topic.config)
     changes = {}
-    for partition in range(3):
+    for partition in range(4):
         for value in b"2", None, b"3":
             keys.put(partition, {b"a": value})
         changes[partition] = [
             one.offset for one in keys.log(partition) if one.offset > first[partition] + 1]
-    group.store(0, {"topicId": group.topic_id(), "offset": str(first[0])})
+    return group, changes
+
+
+@case()
+def advice_on_compacted_input(scene: Scene) -> None:
+    """The position of 0 is in the snapshot, and that of 1 is invalid. Partition 2 has none, and
+    must not skip the keys of its snapshot by itself. Partition 3 has no keys to skip."""
+    group, changes = _behind_snapshots(scene)
+    group.store(0, {"topicId": group.topic_id(), "offset": "1"})
     group.store(1, b"?")
     member = group.join("a")
-    commands = {0: follow_advice(scene, group, 0, CONTINUE),
-                1: follow_advice(scene, group, 1, START_AGAIN)}
+    group.wait("the partition without a position fails twice", lambda: group.failures(2)[1:])
+    scene.assertEqual((group.stored(2), group.batches(2)), ([], []))
+    commands = {partition: follow_advice(scene, group, partition) for partition in (0, 2)}
+    commands[1] = _start_again(scene, group, 1)
     _check_repairs(scene, group, commands, changes)
-    scene.assertEqual(group.failures(2), [])
+    scene.assertEqual(group.failures(3), [])
     member.leave()
+
+
+@case()
+def advice_needless_for_a_start_behind_snapshots(scene: Scene) -> None:
+    """Only a start at the earliest record asks for each key."""
+    for start in "since=1", "latest":
+        group, changes = _behind_snapshots(scene)
+        member = group.join("a", "until-end", start)
+        scene.assertEqual(member.exit(), "ok")
+        for partition, offsets in changes.items():
+            scene.assertEqual(group.handled(partition), [] if start == "latest" else offsets)
+            scene.assertGreater(int(group.position(partition)["offset"]), offsets[-1])
 
 
 @case()
@@ -164,7 +193,7 @@ def advice_after_stop(scene: Scene) -> None:
     group.wait("the member is leaving", lambda: group.members()["a"].leaving)
     member.tell("return")
     scene.assertEqual(member.exit(), "ok")
-    scene.assertNotIn("quorumctl put", member.errors() + "".join(member.lines))
+    scene.assertNotIn("quorumctl seek", member.errors() + "".join(member.lines))
     scene.assertLessEqual(int(group.position(0)["offset"]), offset)
 
 

@@ -39,7 +39,7 @@ def blocked_by_full_disk_and_outage(scene: Scene) -> None:
     cluster.start()
     members = {group.join("a"): group.input for group in groups}
     members |= {lead.join(name): lead for lead in leads for name in "ab"}
-    _await_warnings(members, r"{topic}(-group)?:0\b.*(?i:disk|storage)")
+    _await_warnings(members, r"{topic}(-group)?:0\b.*stays unowned: .*(?i:disk|storage)")
 
     cluster.restart(1)
     cluster.start()
@@ -48,7 +48,7 @@ def blocked_by_full_disk_and_outage(scene: Scene) -> None:
         lead.shared_by(*lead.drivers)
         lead.wait("both have joined", lambda: sum(
             not one.disconnected for one in lead.described().values()) == 2)
-    # A member without grants learns only at its next question that the partition has an owner.
+    # A member learns with its next heartbeat that the partition has an owner.
     time.sleep(WARNING_SECONDS / 2)
     before = {member: len(member.logged("blocked")) for member in members}
     time.sleep(WARNING_SECONDS)

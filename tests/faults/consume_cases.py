@@ -6,7 +6,7 @@ import time
 from collections.abc import Sequence
 
 import tcp_proxy
-from advice_cases import follow_advice
+from advice_cases import follow_advice, seek
 from call_proxy import CallProxy
 from consumers import COMPACT, Consumers
 from drivers import Driver
@@ -86,8 +86,8 @@ def consume_with_interval(scene: Scene) -> None:
     scene.assertEqual(group.check(), 0)
 
     good = group.append(0, *"x" * 5)
-    group.append(0, "poison")
-    follow_advice(scene, group, 0, "to skip the record")
+    (bad,) = group.append(0, "poison")
+    follow_advice(scene, group, 0, skip=bad)
     good += group.append(0, "x")
     group.wait("the next record is handled", lambda: good[-1] in group.handled(0))
     second.leave()
@@ -179,7 +179,7 @@ def consume_poison(scene: Scene) -> None:
     scene.assertEqual(group.position(1)["offset"], str(bad))
     scene.assertRegex(group.wait("the callback runs", lambda: group.failures(1))[0], "poison")
     scene.assertRegex(group.failures(1)[-1], rf"\b{bad}\b")
-    follow_advice(scene, group, 1, "to skip the record")
+    follow_advice(scene, group, 1, skip=bad)
     group.caught_up()
     scene.assertEqual(group.handled(1), offsets[:5] + offsets[6:])
     member.leave()
@@ -397,7 +397,7 @@ def consume_until_end(scene: Scene) -> None:
     for partition, (offset,) in bad.items():
         scene.assertEqual([one.offsets for one in group.batches(partition)].count([offset]), 1)
         scene.assertLessEqual(int(group.position(partition)["offset"]), offset)
-        scene.assertIn(f"put {group.positions.topic}:{partition} ", error + member.errors())
+        scene.assertIn(seek(group, partition, skip=offset), error + member.errors())
 
 
 @case()

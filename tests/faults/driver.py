@@ -55,8 +55,8 @@ Options:
                         Go only: Python's shard has no callback.
   oversized             Each step first sends 2 MiB at the key `big`, and never looks at the
                         outcome. Not in C++.
-  stop-at-failure       The shards stop at their first failed append. Go and Java only: Python's
-                        shards always do.
+  stop-at-failure       The shards also stop at a refused blocking append. Only Go and Java have
+                        this option, and Python ignores it.
   cancelled-child       The function awaits a task that was cancelled. Python only.
 
 == produce
@@ -453,10 +453,8 @@ async def call(store: aio.KV, words: list[str]) -> list[str]:
             await store.delete(key)
         case ["put", key, value]:
             await store.put(key, value)
-        case ["cas", key, value, "-"]:
-            await store.put(key, value, if_absent=True)
         case ["cas", key, value, version]:
-            await store.put(key, value, if_version=version)
+            await store.put(key, value, if_version=None if version == "-" else version)
         case ["lease", key, value, millis]:
             await store.put(key, value, ttl=int(millis) / 1000)
         case ["lock", key, millis]:

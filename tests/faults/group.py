@@ -17,6 +17,8 @@ from network import Cluster, TlsCluster
 PATIENT = {"lead.timeout.ms": "60000"}
 # Members may also expire by accident with this setting, so its cases allow any move.
 HASTY = {"lead.timeout.ms": "3000"}
+# All members of the suite are fenced, so a successor need not wait for a dead member's lease.
+_FENCED = {"lead.grace.ms": "300"}
 _DONE_BEFORE = {
     "CreateTopic": grpc.StatusCode.ALREADY_EXISTS,
     "DeleteTopic": grpc.StatusCode.NOT_FOUND,
@@ -174,8 +176,8 @@ class Group:
 
     def create(self, partitions: int, config: dict[str, str] = PATIENT, replicas: int = 3) -> None:
         self.partitions = partitions
-        self.ask("Admin", "CreateTopic", name=self.topic, partitions=partitions, config=config,
-                 replicas=min(replicas, len(self.cluster.addresses)))
+        self.ask("Admin", "CreateTopic", name=self.topic, partitions=partitions,
+                 config=_FENCED | config, replicas=min(replicas, len(self.cluster.addresses)))
         for node in self.cluster.healthy():
             self.ask("Admin", "DescribeTopic", node, name=self.topic)
 

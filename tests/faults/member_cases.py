@@ -217,7 +217,7 @@ def poison(scene: Scene) -> None:
 
 @case()
 def error_ends_the_member(scene: Scene) -> None:
-    """The default, on which the programs of earlier releases rely."""
+    """That is the default."""
     group = scene.group(2)
     (a,) = group.counting("a")
     a.must_run = False
@@ -227,21 +227,20 @@ def error_ends_the_member(scene: Scene) -> None:
 
 @case(["go", "java", "python"])
 def refused_send(scene: Scene) -> None:
-    """Nobody awaits the send, so the library must log its refusal. If that ends the shard, the next
-    grant must wait, because it would fail in the same way."""
+    """Nobody awaits the send, so its refusal must end the shard, and be logged. The next grant must
+    wait, because it would fail in the same way."""
     for options in [], ["stop-at-failure"]:
         group = scene.group(1)
         a = group.join("a", "oversized", *options)
         a.tell("count")
         group.wait("the refusal is logged", lambda: re.search(
             f"{group.topic}.*(?i:too.large)|(?i:too.large).*{group.topic}", a.errors()))
-        if options:
-            # A busy machine can only lower this count.
-            before, began = len(a.grants()), time.monotonic()
-            time.sleep(5)
-            scene.assertLess(len(a.grants()) - before, 3 * (time.monotonic() - began))
-            group.wait("the shard starts again", lambda: a.grants()[1:])
-            scene.assertEqual(group.counts(0), [], "a record has followed the refused one")
+        # A busy machine can only lower this count.
+        before, began = len(a.grants()), time.monotonic()
+        time.sleep(5)
+        scene.assertLess(len(a.grants()) - before, 3 * (time.monotonic() - began))
+        scene.assertEqual(group.counts(0), [], "a record has followed the refused one")
+        group.wait("the shard starts again", lambda: a.grants()[1:])
         a.leave()
 
 
