@@ -27,10 +27,10 @@ WAITERS = "quorum_lock_waiters"
 
 
 def _take_turns(group: Group, drivers: Sequence[Driver], each: float = math.inf,
-                is_greedy: bool = True, patient: Driver | None = None) -> Iterator[Driver]:
+                is_greedy: bool = True) -> Iterator[Driver]:
     """Yields the holders, until each driver has had so many turns. Greedy ones go on after that.
-    A holder asks again at once, except `patient`, which first lets another one have the lock."""
-    turns, token, holder = dict.fromkeys(drivers, 0), -1, None
+    A holder asks again at once."""
+    turns, token = dict.fromkeys(drivers, 0), -1
 
     def holders() -> list[Driver]:
         group.check_running()
@@ -39,16 +39,14 @@ def _take_turns(group: Group, drivers: Sequence[Driver], each: float = math.inf,
     for driver in drivers:
         driver.tell(LOCK)
     while min(turns.values()) < each:
-        last, holder = holder, wait_until("a driver has the lock", holders, pause=0.01)[0]
-        if last is not None and last is patient:
-            last.tell(LOCK)
+        holder = wait_until("a driver has the lock", holders, pause=0.01)[0]
         time.sleep(HOLD_SECONDS)
         assert holders() == [holder], f"{[one.title for one in holders()]} overlap"
         before, token = token, int(holder.said("locked")[-1][0])
         assert token > before, f"{holder.title} has the token {token} after {before}"
         turns[holder] += 1
         yield holder
-        asks_again = holder is not patient and (is_greedy or turns[holder] < each)
+        asks_again = is_greedy or turns[holder] < each
         holder.tell(f"unlock\n{LOCK}" if asks_again else "unlock")
 
 
@@ -71,15 +69,15 @@ def _await_waiters(group: Group, count: int) -> None:
                lambda: group.cluster.metric(group.leader(0), WAITERS) == count)
 
 
-def _all_get_turns(holders: Iterator[Driver], drivers: Sequence[Driver], within: int = 200) -> None:
+def _all_get_turns(holders: Iterator[Driver], drivers: Sequence[Driver]) -> None:
     order = []
     while not set(drivers) <= set(order):
         order.append(next(holders))
-        assert len(order) < within, f"a client starves: {[one.title for one in order]}"
+        assert len(order) < 64, f"a client starves: {[one.title for one in order]}"
 
 
-def _start_released(group: Group, title: str, words: Sequence[str]) -> Driver:
-    return group.adopt(Driver([*words, group.nodes, group.topic], title, title))
+def _start_released(group: Group, language: str, words: Sequence[str]) -> Driver:
+    return group.adopt(Driver([*words, group.nodes, group.topic], language, f"released {language}"))
 
 
 @case()
@@ -123,58 +121,35 @@ def lock_far_waiter(scene: Scene) -> None:
 def lock_with_released_clients(scene: Scene) -> None:
     group = scene.group(1, LEASES)
     with tempfile.TemporaryDirectory() as folder:
-        commands = released_lockers.build("0.6.0", scene.programs, pathlib.Path(folder))
+        commands = released_lockers.build(scene.programs, pathlib.Path(folder))
         for language, words in commands.items():
-            group.adopt(Driver([*words, group.nodes, group.topic], language, f"{language} 0.6.0"))
+            _start_released(group, language, words)
         for language in scene.programs:
             group.start("kv", language)
         holders = list(_take_turns(group, group.drivers, each=8, is_greedy=False))
         scene.assertCountEqual(holders, 8 * group.drivers)
 
 
-def _through_versions(scene: Scene, release: str) -> None:
-    """The new libraries and the Go library of a release take turns at old nodes, and through an
+@case(together=True, only_by_name=True)
+def old_nodes_lock(scene: Scene) -> None:
+    """Today's libraries and the released one for Go take turns at released nodes, and through an
     upgrade and its rollback."""
     cluster = scene.cluster(released=True)
+    group = scene.group(1, LEASES, cluster)
     with tempfile.TemporaryDirectory() as folder:
-        words = released_lockers.build(release, (), pathlib.Path(folder))["go"]
+        _start_released(group, "go", released_lockers.build((), pathlib.Path(folder))["go"])
+        for language in scene.programs:
+            scene.assertEqual(group.start("kv", language).ask("get job"), ABSENT)
+        holders = _take_turns(group, group.drivers)
+        _all_get_turns(holders, group.drivers)
         for program in (scene.quorumd, cluster.quorumd):
-            # Clients avoid the queue for a minute after an old node, so the rollback gets new ones.
-            group = scene.group(1, LEASES, cluster)
-            released = _start_released(group, f"go {release}", words)
-            drivers = [released, *(group.start("kv", language) for language in scene.programs)]
-            for driver in drivers[1:]:
-                scene.assertEqual(driver.ask("get job"), ABSENT)
-            # Without a queue, a tight loop of 0.6.0 starves the clients of every version.
-            holders = _take_turns(group, drivers, patient=released if release == "0.6.0" else None)
-            _all_get_turns(holders, drivers)
-            for _ in range(2):
-                # A client of 0.7.0 that sees no gap between the holders waits for 64 of them.
-                _all_get_turns(holders, drivers, within=64)
             cluster.quorumd = program
             for node in cluster.addresses:
                 scene.assertEqual(cluster.terminate(node), 0)
                 cluster.start()
                 # So each version leads while the other one forwards.
                 cluster.ctl(f"elect {group.topic}:0 --to={node}")
-                _all_get_turns(holders, drivers)
-            for driver in drivers:
-                driver.kill()
-
-
-@case(together=True, only_by_name=True)
-def old_nodes_lock_with_0_6_0(scene: Scene) -> None:
-    _through_versions(scene, "0.6.0")
-
-
-@case(together=True, only_by_name=True)
-def old_nodes_lock_with_0_7_0(scene: Scene) -> None:
-    _through_versions(scene, "0.7.0")
-
-
-@case(together=True, only_by_name=True)
-def old_nodes_lock_with_0_8_0(scene: Scene) -> None:
-    _through_versions(scene, "0.8.0")
+                _all_get_turns(holders, group.drivers)
 
 
 @case()

@@ -1,4 +1,4 @@
-"""Builds the programs of the folder `released` with the libraries of a release."""
+"""Builds the programs of the folder `released` with the libraries of the newest release."""
 
 import pathlib
 import subprocess
@@ -8,17 +8,15 @@ from collections.abc import Container
 from builds import HERE, JVM_FLAGS
 from generated_stubs import ROOT
 
-# The releases whose libraries have locks. Those before 0.8.0 know no queue.
-RELEASES = {"0.6.0": "247e625", "0.7.0": "137e0a5", "0.8.0": "5f5cf77"}
-
 
 def _installed(script: str) -> str:
     return subprocess.check_output([f"{ROOT}/tools/install/{script}"], text=True).splitlines()[-1]
 
 
-def build(release: str, languages: Container[str], folder: pathlib.Path) -> dict[str, list[str]]:
+def build(languages: Container[str], folder: pathlib.Path) -> dict[str, list[str]]:
     """Returns their commands. The release's record has no C++, so Go is always among them."""
-    with tarfile.open(HERE.parent / "releases" / RELEASES[release] / "source.tar.gz") as archive:
+    (sources,) = HERE.parent.glob("releases/*/source.tar.gz")
+    with tarfile.open(sources) as archive:
         archive.extractall(folder)
     subprocess.run(["go", "build", "-buildvcs=false", "-o", folder / "locker",
                     HERE / "released/locker.go"], cwd=folder / "client/go", check=True)

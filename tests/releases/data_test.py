@@ -32,7 +32,7 @@ from mixed_cluster import (
     get_page,
     json_lines,
 )
-from release import Release
+from release import Release, part_of
 from secured_data import CLIENTS
 from stamped import OPTIONS, Stamp, answer_of, connect, disconnect, reason_of
 from stored_data import PADDING
@@ -44,20 +44,6 @@ RECORDED = RELEASE.read("stopped")["time"]
 NAME = "first"
 # A restored topic has a new id, and its leaders have new epochs.
 NEW_AFTER_RESTORE = ("topicId", "leaderEpoch")
-
-
-def part_of(found, recorded):
-    """Returns `found` without the JSON members that the release did not know."""
-    if isinstance(found, dict) and isinstance(recorded, dict):
-        # Before 0.3.0, replicaCount did not follow reassignments.
-        if found.get("configuredReplicaCount") and "configuredReplicaCount" not in recorded:
-            found = found | {"replicaCount": found["configuredReplicaCount"]}
-        return {name: part_of(found[name], recorded[name]) for name in found if name in recorded}
-    if isinstance(found, list) and isinstance(recorded, list):
-        return [part_of(*pair) for pair in zip(found, recorded, strict=False)] + (
-            found[len(recorded):]
-        )
-    return found
 
 
 def setUpModule():
@@ -293,6 +279,8 @@ class DataCase(unittest.TestCase):
             if "grant" in note:
                 self.check_next_owner(note["grant"])
             self.check_keys_go_on(note)
+            for consumer, unread in note.get("groups", {}).items():
+                self.assertEqual(self.programs.insist(consumer), unread)
             self.cluster.stop(nodes)
         for node in nodes:
             self.programs.output(f"quorumd verify --data-dir=node{node}")
@@ -484,12 +472,16 @@ if RELEASE.has("secured"):
             self.check_cluster()
 
 
-if RELEASE.has("recovery"):
+if RELEASE.has("recovered"):
 
-    class RecoveryTest(DataCase):
+    class RecoveredTest(DataCase):
         def test_node_that_the_release_has_recovered(self):
             self.check_directories("recovered", (1,))
 
+
+if RELEASE.has("recovery"):
+
+    class RecoveryTest(DataCase):
         def recover(self, make_plan):
             RELEASE.unpack("killed", self.folder)
             accept = RELEASE.read("recovery")["accept"]

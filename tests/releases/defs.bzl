@@ -1,7 +1,21 @@
 """The tests of one recorded release. The BUILD file in its folder calls the macro."""
 
-# The gate checks the interface of this release, and ./dev qualify upgrades from it.
-NEWEST = "5f5cf77"
+# The programs of this release must keep working, and ./dev qualify upgrades from it.
+NEWEST = "eef48af"
+
+# Its C++ sources below client/examples. examples_test.py fails if one is missing.
+_CPP_EXAMPLES = [
+    "bazel/append.cc",
+    "cpp/admin.cc",
+    "cpp/consume.cc",
+    "cpp/consumer.cc",
+    "cpp/controller.cc",
+    "cpp/keys.cc",
+    "cpp/lock.cc",
+    "cpp/member.cc",
+    "cpp/producer.cc",
+    "cpp/scheduler.cc",
+]
 
 _PROGRAMS = [
     "//service/server:quorumd",
@@ -45,15 +59,11 @@ def _cpp_example(path):
     )
     return ":" + name
 
-def release_tests(cpp_examples):
-    """Checks today's programs against the release in this folder.
-
-    Args:
-      cpp_examples: the C++ sources in source.tar.gz that no earlier release has, with their paths below client/examples.
-    """
-    newest = native.package_name().endswith("/" + NEWEST)
+def release_tests():
+    """Checks today's programs against the release in this folder."""
     loopback = ["//tests/releases:own_loopback.so"]
     clock = ["//tests/releases:clock_back.so"]
     _python_test("data_test", _PROGRAMS + loopback + clock, tags = ["default"])
-    _python_test("interface_test", _PROGRAMS + loopback, tags = ["gate"] if newest else [])
-    _python_test("examples_test", _PROGRAMS[:1] + [_cpp_example(path) for path in cpp_examples])
+    if native.package_name().endswith("/" + NEWEST):
+        _python_test("interface_test", _PROGRAMS + loopback, tags = ["gate"])
+        _python_test("examples_test", _PROGRAMS[:1] + [_cpp_example(path) for path in _CPP_EXAMPLES])

@@ -1,6 +1,6 @@
-"""Runs the examples of a release in C++ and Python against today's server.
+"""Runs the examples of the newest release in C++ and Python against today's server.
 
-usage: examples_test.py RELEASE QUORUMD [CPP_EXAMPLE...]
+usage: examples_test.py RELEASE QUORUMD CPP_EXAMPLE...
 
 The C++ programs are compiled against today's client library. The Python programs use stubs of the
 release's own schemas. ./dev polyglot runs the examples in Go, Java and Node.js, and those of the
@@ -9,7 +9,6 @@ Python package.
 
 import os
 import pathlib
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -23,7 +22,9 @@ from release import Release
 
 SCRATCH = tempfile.TemporaryDirectory()
 FOLDER = pathlib.Path(SCRATCH.name)
-PYTHON = Release(sys.argv[1]).unpack("source", FOLDER / "source") / "client/examples/python"
+RELEASE = Release(sys.argv[1])
+RELEASED_STUBS = RELEASE.make_stubs(FOLDER / "source")
+PYTHON = FOLDER / "source/client/examples/python"
 CPP = {os.path.basename(path): os.path.abspath(path) for path in sys.argv[3:]}
 CLUSTER = LocalCluster(sys.argv[2], SCRATCH.name)
 NODES = ",".join(CLUSTER.addresses.values())
@@ -31,20 +32,12 @@ COMPACT = {"cleanup.policy": "compact"}
 
 
 def setUpModule():
-    # The release's generate.sh does the same, but with the paths of Debian.
-    schemas, stubs = FOLDER / "source/proto", FOLDER / "old_stubs"
-    stubs.mkdir()
-    protos = [*schemas.glob("quorum/v1/*.proto"), *schemas.glob("google/rpc/*.proto")]
-    subprocess.run(["protoc", f"-I{schemas}", f"--python_out={stubs}", f"--grpc_python_out={stubs}",
-                    f"--plugin=protoc-gen-grpc_python={shutil.which('grpc_python_plugin')}",
-                    *protos], check=True)
     generated_stubs.make(str(FOLDER / "stubs"))
     unittest.addModuleCleanup(CLUSTER.__exit__)
 
 
 def python(name, *words):
-    return ["env", f"PYTHONPATH={FOLDER}/old_stubs", sys.executable, "-B", PYTHON / name,
-            *words]
+    return ["env", f"PYTHONPATH={RELEASED_STUBS}", sys.executable, "-B", PYTHON / name, *words]
 
 
 class ExampleCase(unittest.TestCase):
@@ -65,8 +58,6 @@ class ExampleCase(unittest.TestCase):
 
 
 class CppTest(ExampleCase):
-    """Has a case for each C++ example of any release. load_tests chooses those of this one."""
-
     def setUp(self):
         super().setUp()
         self.program = CPP[self.topic]
@@ -128,44 +119,23 @@ class CppTest(ExampleCase):
         self.await_output([self.program, NODES, "a"], "goes to ant")
 
 
-if (PYTHON / "follow.py").exists():
-
-    class PythonTest(ExampleCase):
-        """The examples of 063c612, which take other arguments than the later ones."""
-
-        def setUp(self):
-            super().setUp()
-            CLUSTER.create_topic(self.topic)
-            self.place = [CLUSTER.target, self.topic, "0"]
-
-        def test_append_and_follow(self):
-            offsets = self.output(python("append.py", *self.place), "a\nb\n").split()
-            self.await_output(python("follow.py", *self.place), "{} a\n{} b\n".format(*offsets))
-
-        def test_controller(self):
-            words = python("controller.py", *self.place, "controller")
-            self.assertIn("knows 0\ndecided at", self.output(words, "shard-1 node-a\n"))
-            self.assertEqual(self.output(words), "in charge, knows 2\n")
-
-else:
-
-    class PythonTest(ExampleCase):
-        def test_controller_and_table(self):
-            CLUSTER.create_topic(self.topic)
-            ControllerScenario(self, CLUSTER, self.topic, python("controller.py")).run()
-            self.await_output(python("table.py", NODES, self.topic, "0"), "b'shard-999'")
-
-        if (PYTHON / "keys.py").exists():
-
-            def test_python_keys(self):
-                CLUSTER.create_topic(self.topic, config=COMPACT)
-                self.await_output(python("keys.py", NODES, self.topic), "web/color=blue")
+class CoverageTest(unittest.TestCase):
+    def test_each_cpp_example_is_built_and_has_a_case(self):
+        names = [path.stem for path in (FOLDER / "source/client/examples").rglob("*.cc")]
+        self.assertCountEqual(CPP, names)
+        self.assertCountEqual(unittest.defaultTestLoader.getTestCaseNames(CppTest),
+                              [f"test_{name}" for name in names])
 
 
-def load_tests(loader, unused_suite, unused_pattern):
-    suite = loader.loadTestsFromTestCase(PythonTest)
-    suite.addTests(CppTest(f"test_{name}") for name in CPP)
-    return suite
+class PythonTest(ExampleCase):
+    def test_controller_and_table(self):
+        CLUSTER.create_topic(self.topic)
+        ControllerScenario(self, CLUSTER, self.topic, python("controller.py")).run()
+        self.await_output(python("table.py", NODES, self.topic, "0"), "b'shard-999'")
+
+    def test_python_keys(self):
+        CLUSTER.create_topic(self.topic, config=COMPACT)
+        self.await_output(python("keys.py", NODES, self.topic), "web/color=blue")
 
 
 if __name__ == "__main__":

@@ -58,32 +58,7 @@ COMMANDS = [
     "quorumd --nonsense",
     "quorumd serve --data-dir=nowhere --cluster-id=released --node-id=9",
     "quorumd serve --data-dir=node1 --cluster-id=released --node-id=1",
-]
-# The commands that 063c612 does not have.
-LATER_COMMANDS = [
-    "quorumctl tail orders:0 --from=latest --max=1 --timeout=300ms -o json",
-    "quorumctl topic create events --config=cleanup.policy=delete -o json",
-    "quorumctl append events:0 --input=json -o json < '{\"value\":\"djE=\"}' '{\"key\":\"azE=\"}'",
-    "quorumctl append events:0 v2 v3 -o json",
-    "quorumctl topic alter events --config=retention.bytes=1000000 -o json",
-    "quorumctl topic trim events:0 --before=3 -o json",
-    "quorumctl read events:0 --from=0 --linearizable -o json",
-    "quorumctl read orders:0 --max=2 --linearizable -o json",
-    "quorumctl topic create owners --config=cleanup.policy=compact -o json",
-    "quorumctl append owners:0 --key=k1 v1 -o json",
-    "quorumctl table owners:0 -o json",
-    "quorumctl table owners:0 --key=k2 -o json",
-    "quorumctl snapshot download owners:0 --to=state -o json",
-    "quorumctl backup orders --to=backup -o json",
-    "quorumctl verify backup -o json",
-    "quorumctl restore orders --from=backup --as=copy -o json",
-    "quorumctl quorum alter orders:1 --replicas=1,2 --wait -o json",
-    "quorumctl node drain 3 -o json",
-    "quorumctl node remove 9 -o json",
-    "quorumctl cluster upgrade -o json",
-]
-# The commands that 0.2.0 has added. They run before LATER_COMMANDS, which drain a node.
-COMMANDS_OF_LEAD = [
+    # Members, series, certificates and contexts.
     "quorumctl topic apply - -o json < '{\"topics\":[{\"name\":\"jobs\",\"replicas\":3}]}'",
     "quorumctl lead jobs -- true",
     "quorumctl lead jobs -- sh -c 'exit 42'",
@@ -103,9 +78,7 @@ COMMANDS_OF_LEAD = [
     "quorumctl context set test --bootstrap=127.0.0.1:7101 -o json",
     "quorumctl context list -o json",
     "quorumctl context delete test -o json",
-]
-# The commands that 0.3.0 has added. They run before LATER_COMMANDS too.
-COMMANDS_OF_GROWTH = [
+    # Growth and rewrites.
     "quorumctl topic create clicks --replicas=3 -o json",
     "quorumctl topic alter clicks --partitions=2 -o json",
     "quorumctl topic alter clicks --partitions=1 -o json",
@@ -118,9 +91,7 @@ COMMANDS_OF_GROWTH = [
     "quorumctl table table -o json",
     "quorumctl append clicks --input=json --keep-partitions -o json < '{\"partition\":1}'",
     "quorumctl verify - < truncated",
-]
-# The commands that 0.4.0 has added. They run before LATER_COMMANDS too.
-COMMANDS_OF_KEYS = [
+    # Compacted topics.
     "quorumctl topic create settings --replicas=3 --config=cleanup.policy=compact -o json",
     "quorumctl append settings --key=k1 v1 -o json",
     "quorumctl get settings k1 -o json",
@@ -132,9 +103,7 @@ COMMANDS_OF_KEYS = [
     "quorumctl backup settings --to=whole -o json",
     "quorumctl verify whole --complete -o json",
     "quorumd dump backup --data-dir=nowhere --topic=settings --to=rescued",
-]
-# The commands that 0.5.0 has added. They run before LATER_COMMANDS too.
-COMMANDS_OF_KEY_SERVICE = [
+    # Keys and locks.
     "quorumctl topic create flags --keys --replicas=3 -o json",
     "quorumctl put flags web/color blue --if-absent -o json",
     WATCH,
@@ -160,9 +129,7 @@ COMMANDS_OF_KEY_SERVICE = [
     "quorumctl lock locks free -- sh -c 'exit 42'",
     "quorumctl lock locks held --give-up-after=1s -- true",
     "quorumctl rewrite settings --from=whole --to=hashed --keys -o json",
-]
-# The commands that 0.6.0 has added. They run before LATER_COMMANDS too.
-COMMANDS_OF_COMMIT = [
+    # Imports and standard input.
     "quorumctl import flags -o json < '{\"keyText\":\"web/color\",\"valueText\":\"blue\"}'",
     "quorumctl import flags -o json < '{\"keyText\":\"web/color\",\"valueText\":\"red\"}'",
     "quorumctl import flags -o json < nonsense",
@@ -172,9 +139,7 @@ COMMANDS_OF_COMMIT = [
     "quorumctl lock locks held --give-up-after=0 -- true",
     "quorumctl lock locks free --stdin -- sh -c 'read code; exit $code' < 42",
     "quorumctl lead jobs --stdin -- sh -c 'read code; exit $code' < 42",
-]
-# The commands that 0.7.0 has added. They run before LATER_COMMANDS too.
-COMMANDS_OF_HISTORY = [
+    # Histories.
     "quorumctl topic alter flags --config=history.ms=1d,history.bytes=64MiB -o json",
     "quorumctl history flags web/color -o json",
     "quorumctl get flags web/color --at=now -o json",
@@ -183,9 +148,7 @@ COMMANDS_OF_HISTORY = [
     "quorumctl undo flags web/color --since=1d -o json",
     "quorumctl undo flags web/color --since=1d --until=now --dry-run -o json",
     "quorumctl undo flags web/color --since=1d --until=now -o json",
-]
-# The commands that 0.8.0 and 0.9.0 have added. They run before LATER_COMMANDS too.
-COMMANDS_OF_PREFIXES = [
+    # Consumer groups, prefixes and protection.
     "quorumctl append --create signups:0 ada -o json",
     "quorumctl topic create mailer --config=cleanup.policy=compact -o json",
     "quorumctl consume signups --group=mailer --until-end -o json -- cat",
@@ -197,6 +160,27 @@ COMMANDS_OF_PREFIXES = [
     "quorumctl topic delete tenants -o json",
     "quorumctl topic alter tenants --config=deletion.protection=false -o json",
     "quorumctl topic delete tenants -o json",
+    # These come last, because they drain a node.
+    "quorumctl tail orders:0 --from=latest --max=1 --timeout=300ms -o json",
+    "quorumctl topic create events --config=cleanup.policy=delete -o json",
+    "quorumctl append events:0 --input=json -o json < '{\"value\":\"djE=\"}' '{\"key\":\"azE=\"}'",
+    "quorumctl append events:0 v2 v3 -o json",
+    "quorumctl topic alter events --config=retention.bytes=1000000 -o json",
+    "quorumctl topic trim events:0 --before=3 -o json",
+    "quorumctl read events:0 --from=0 --linearizable -o json",
+    "quorumctl read orders:0 --max=2 --linearizable -o json",
+    "quorumctl topic create owners --config=cleanup.policy=compact -o json",
+    "quorumctl append owners:0 --key=k1 v1 -o json",
+    "quorumctl table owners:0 -o json",
+    "quorumctl table owners:0 --key=k2 -o json",
+    "quorumctl snapshot download owners:0 --to=state -o json",
+    "quorumctl backup orders --to=backup -o json",
+    "quorumctl verify backup -o json",
+    "quorumctl restore orders --from=backup --as=copy -o json",
+    "quorumctl quorum alter orders:1 --replicas=1,2 --wait -o json",
+    "quorumctl node drain 3 -o json",
+    "quorumctl node remove 9 -o json",
+    "quorumctl cluster upgrade -o json",
 ]
 
 
@@ -224,14 +208,12 @@ def is_served(programs: Programs, flag: str) -> bool:
 def client_flags(programs: Programs, command: str = "quorumctl") -> list[str]:
     facts = [command]
     options = programs.output(f"{command} --help").partition("\nOptions:\n")[2].split("\n\n")[0]
-    # Up to 0.2.0 a line was "-o,--output TEXT=table". Now it is "-o, --output TEXT [table]".
-    line = re.compile(r"^ {2,6}((?:-\w, ?)?-\S+)((?: [^ \n]+)*)", re.MULTILINE)
+    # A line is "-o, --output TEXT [table]".
+    line = re.compile(r"^ {2,6}((?:-\w, )?-\S+)((?: [^ \n]+)*)", re.MULTILINE)
     for names, kind in line.findall(options):
         facts += [f"{command} {name.strip()}" for name in names.split(",")]
         last = f"{command} {names.split(',')[-1].strip()}"
-        defaults = re.findall(r"(?:TEXT|INT|[\]}])=(\S+)", kind) + re.findall(r" \[(\S+)\]", kind)
-        # In 0.5.0, "Excludes: [<KEY>]" names an argument, and no default.
-        facts += [f"{last} has the default {value}" for value in defaults if value[0] != "<"]
+        facts += [f"{last} has the default {value}" for value in re.findall(r" \[(\S+)\]", kind)]
         for choices in re.findall(r"\{(.*?)\}", kind):
             facts += [f"{last}={choice}" for choice in choices.split(",")]
     for verb in programs.verbs(command):
@@ -320,9 +302,8 @@ def cluster_facts(programs: Programs, commands: list[str]) -> tuple[list[list[st
     """Founds a cluster, and returns the facts of each command, and then those of the pages."""
     with MixedCluster(programs.folder) as cluster:
         cluster.found(programs)
-        if programs.has_format_levels:
-            programs.insist("quorumctl cluster upgrade")
-            fold_catalog(programs)
+        programs.insist("quorumctl cluster upgrade")
+        fold_catalog(programs)
         results: list[list[str]] = []
         created: list[Any] = []
         for command in commands:
@@ -332,18 +313,10 @@ def cluster_facts(programs: Programs, commands: list[str]) -> tuple[list[list[st
 
 
 def describe(programs: Programs) -> dict[str, Any]:
-    commands = COMMANDS + (COMMANDS_OF_LEAD if programs.has_lead else [])
-    commands += COMMANDS_OF_GROWTH if programs.has_growth else []
-    commands += COMMANDS_OF_KEYS if programs.has_keys else []
-    commands += COMMANDS_OF_KEY_SERVICE if programs.has_key_service else []
-    commands += COMMANDS_OF_COMMIT if programs.has_commit else []
-    commands += COMMANDS_OF_HISTORY if programs.has_history else []
-    commands += COMMANDS_OF_PREFIXES if programs.has_prefixes else []
-    commands += LATER_COMMANDS if programs.has_format_levels else []
-    results, pages = cluster_facts(programs, commands)
+    results, pages = cluster_facts(programs, COMMANDS)
     return {
         "quorumd": server_flags(programs),
         "quorumctl": client_flags(programs),
-        "commands": [{"command": c, "facts": f} for c, f in zip(commands, results, strict=True)],
+        "commands": [{"command": c, "facts": f} for c, f in zip(COMMANDS, results, strict=True)],
         "pages": pages,
     }

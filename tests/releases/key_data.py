@@ -94,14 +94,10 @@ class KeyRecorder:
         programs.insist(f"quorumctl topic create {KEYS} --keys --partitions=2 --replicas=3 "
                         "--config=segment.bytes=4096")
         programs.insist(f"quorumctl topic create {LEASES} --leases --replicas=3")
-        names = [KEYS, LEASES]
-        if programs.has_prefixes:
-            # All keys below PREFIX share a partition, where no other partitioner would find them.
-            programs.insist(f"quorumctl topic create {TENANTS} --keys --partitions=4 --replicas=3 "
-                            "--config=key.partitioner=prefix")
-            names.append(TENANTS)
-        self._has_commit = programs.has_commit
-        self._topics = {name: KeyTopic(name) for name in names}
+        # All keys below PREFIX share a partition, where no other partitioner would find them.
+        programs.insist(f"quorumctl topic create {TENANTS} --keys --partitions=4 --replicas=3 "
+                        "--config=key.partitioner=prefix")
+        self._topics = {name: KeyTopic(name) for name in (KEYS, LEASES, TENANTS)}
         self._notes: dict[str, Any] = {name: {"watches": []} for name in self._topics}
         for topic in self._topics.values():
             for number in range(6):
@@ -120,8 +116,7 @@ class KeyRecorder:
             self._notes[name]["watches"].append(topic.watch())
             topic.call("Put", key=CHANGED, value=mark, if_version=stale)
             topic.call("Delete", key=deleted)
-            if self._has_commit:
-                self._commit(name, mark)
+            self._commit(name, mark)
         held = {"key": f"{PREFIX}held-{mark}", "value": mark, "ttl": DAY}
         leases.call("Txn", puts=[held, {"key": lapsed, "value": mark, "ttl": {"seconds": 1}}])
         # A renewal.

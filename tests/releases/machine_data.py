@@ -1,8 +1,8 @@
 """Lets the Go `Machine` of a release store a snapshot and later commands, and notes its state.
 
 The program is the release's lock service, client/examples/go/locks. The nodes treat its data as
-opaque bytes, so a backup holds all of it. packages_test.py reads the note, which has the lease of
-each lock.
+opaque bytes, so a backup holds all of it. The note has the lease of each lock.
+programs/machine.go reads the data of all releases.
 """
 
 import contextlib

@@ -1,8 +1,8 @@
 """Three quorumd processes on 127.0.0.1, each of which may be the program of another release.
 
-The cluster uses only flags and pages that every release has. A data directory holds the addresses
-of the voters, so the ports are fixed, and a program that uses this module needs a network of its
-own: operations_document.enter_namespaces(), or enter_own_loopback(), which needs no privileges.
+A data directory holds the addresses of the voters, so the ports are fixed, and a program that uses
+this module needs a network of its own: operations_document.enter_namespaces(), or
+enter_own_loopback(), which needs no privileges.
 """
 
 import contextlib
@@ -25,6 +25,9 @@ from local_cluster import QUICK, WAIT_SECONDS, wait_until
 
 NODES = (1, 2, 3)
 CLUSTER_ID = "released"
+# A cluster of a lower format level raises itself to this one.
+LEVEL_MIN = 7
+COMPRESSING = ("--compress-batches=true",)
 
 
 def enter_own_loopback(library: pathlib.Path) -> None:
@@ -140,46 +143,6 @@ class Programs:
         listed = self.output(f"{parent} --help").partition("\nSubcommands:\n")[2]
         return re.findall(r"^  ([a-z-]+) ", listed.split("\n\n")[0], re.MULTILINE)
 
-    @property
-    def has_format_levels(self) -> bool:
-        """False only for 063c612. It has no cleanup, backup, move, recovery or rolling upgrade."""
-        return "upgrade" in self.verbs("quorumctl cluster")
-
-    @property
-    def has_lead(self) -> bool:
-        """True from 0.2.0 on, which also has TLS, backup series and client packages."""
-        return "lead" in self.verbs()
-
-    @property
-    def has_growth(self) -> bool:
-        """True from 0.3.0 on, which adds partitions, and streams and rewrites backups."""
-        return "rewrite" in self.verbs()
-
-    @property
-    def has_keys(self) -> bool:
-        """True from 0.4.0 on, which has Get, format level 4, `dump backup` and a Java package."""
-        return "get" in self.verbs()
-
-    @property
-    def has_key_service(self) -> bool:
-        """True from 0.5.0 on, which has format level 5."""
-        return "put" in self.verbs()
-
-    @property
-    def has_commit(self) -> bool:
-        """True from 0.6.0 on, which stamps the writes of keys, and imports keys."""
-        return "import" in self.verbs()
-
-    @property
-    def has_history(self) -> bool:
-        """True from 0.7.0 on, which has format level 6."""
-        return "undo" in self.verbs()
-
-    @property
-    def has_prefixes(self) -> bool:
-        """True from 0.9.0 on, which has format level 7."""
-        return "--by-prefix" in self.output("quorumctl topic create --help")
-
     def take_grant(self, topic: str) -> dict[str, int]:
         """Becomes the owner of a topic with one partition for a moment, and returns the grant."""
         names = ["epoch", "token", "producer_id", "producer_epoch"]
@@ -261,10 +224,9 @@ class MixedCluster:
                 *self.address_flags("", address(node)), f"--http-address=127.0.0.1:720{node}"]
 
     def spawn(self, programs: Programs, node: int) -> None:
-        words = self.serve_words(node)
-        if programs.has_format_levels:
-            # The catalog is folded early, so that its images are tested too.
-            words += ["--metadata-segment-bytes=1024", "--replace-after-ms=3000"]
+        # The catalog is folded early, so that its images are tested too.
+        words = [*self.serve_words(node), "--metadata-segment-bytes=1024",
+                 "--replace-after-ms=3000"]
         with (self._folder / f"node{node}.log").open("ab") as log:
             self._processes[node] = subprocess.Popen(
                 [programs.quorumd, *words, *programs.serve_flags], cwd=self._folder,

@@ -1,6 +1,5 @@
-"""Runs the examples of the Go, Java and Python packages of each release, unchanged, against
-today's server: once with the packages of the release, and once with today's. An example that
-several releases have in the same form runs only once with today's.
+"""Runs the examples of the newest release's packages for Go, Java and Python against today's
+server: once with the packages of the release, and once with today's.
 
 usage: packages_test.py QUORUMD QUORUMCTL PYTHON
 
@@ -21,33 +20,28 @@ import case_report
 import generated_stubs
 import grpc
 import machine_data
+import upgrade_steps
 from controller_scenario import ControllerScenario, Program
 from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
-from release import all_releases
+from release import newest_release
 
 QUORUMD, QUORUMCTL, PYTHON = map(os.path.abspath, sys.argv[1:4])
 ROOT = pathlib.Path(generated_stubs.ROOT)
+RELEASE = newest_release()
 GO_MODULE = "github.com/quorum-log/quorum/client/go"
 STUBS = tempfile.TemporaryDirectory()
 generated_stubs.make(STUBS.name)
 
 
-def example(*paths):
-    """Names the sources that a case runs. A release has the case if it has one of them."""
-    def mark(case):
-        case.paths = paths
-        return case
-
-    return mark
-
-
 class Examples:
-    """The cases for one `release`. With `today`, today's packages replace those of the release."""
+    """With `today`, today's packages replace those of the release, after the upgrade steps."""
 
     @classmethod
     def setUpClass(cls):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        cls.release.unpack("source", cls.folder)
+        RELEASE.unpack("source", cls.folder)
+        if cls.today:
+            upgrade_steps.edit_sources(cls.folder)
         # The examples of the module's reference become a program of a user.
         reference = cls.folder / "client/examples/go/reference"
         reference.mkdir()
@@ -97,15 +91,12 @@ class Examples:
     def values(self, topic):
         return self.output(QUORUMCTL, "tail", topic, "--until-end", "--linearizable", "-o", "raw")
 
-    @example("client/go/example_test.go", "client/go/kv_example_test.go")
     def test_go_reference(self):
         printed = self.output("go", "test", "-v", "-count=1", "-run=^Example", "./reference",
                               folder="client/examples/go")
         self.assertIn("--- PASS: Example ", printed)
-        if self.release.sources("client/go/kv.go"):
-            self.assertIn("--- PASS: ExampleKV ", printed)
+        self.assertIn("--- PASS: ExampleKV ", printed)
 
-    @example("client/examples/go/deploy")
     def test_go_deploy(self):
         self.output(QUORUMCTL, "topic", "create", "live", "--leases")
         self.addCleanup(self.output, QUORUMCTL, "topic", "delete", "live")
@@ -113,19 +104,16 @@ class Examples:
         # The lock's own key is gone.
         self.assertEqual(self.output(QUORUMCTL, "list", "live", "-o", "raw"), "v2\n")
 
-    @example("client/examples/go/main.go")
     def test_go_controller(self):
         self.cluster.create_topic("controlled")
         ControllerScenario(self, self.cluster, "controlled", [self.build(".")]).run()
 
-    @example("client/examples/go/gather")
     def test_go_gather(self):
         self.cluster.create_topic("gathered")
         lines = "".join(f"line {number}\n" for number in range(3000))
         self.output(self.build("gather"), self.nodes, "gathered", lines=lines)
         self.assertEqual(self.values("gathered"), lines)
 
-    @example("client/examples/go/lead")
     def test_go_lead(self):
         self.create_table("orders")
         self.addCleanup(self.output, QUORUMCTL, "topic", "delete", "orders")
@@ -133,7 +121,6 @@ class Examples:
         wait_until("a decision in each partition", lambda: self.values("orders") == "v\nv\n")
         self.stop(member)
 
-    @example("client/examples/go/lead")
     def test_go_lead_gets_added_partitions_beside_a_lagging_node(self) -> None:
         from quorum.v1 import log_pb2, log_pb2_grpc
 
@@ -169,7 +156,6 @@ class Examples:
         wait_until("12 decisions", lambda: decisions() == 12, pause=0.2)
         self.stop(member)
 
-    @example("client/examples/go/keys")
     def test_go_keys(self):
         self.output(QUORUMCTL, "topic", "create", "cfg", "--keys")
         program = self.spawn(self.build("keys"), self.nodes, "cfg")
@@ -177,7 +163,6 @@ class Examples:
         self.output(QUORUMCTL, "put", "cfg", "web/color", "red")
         wait_until("the change", lambda: "web/color=red" in program.output())
 
-    @example("client/examples/go/scheduler")
     def test_go_scheduler(self):
         scheduler = self.build("scheduler")
         self.create_table("jobs")
@@ -199,19 +184,15 @@ class Examples:
                          r"decided once: [1-9]\d*\ndecided twice: 0\n")
         self.stop(second)
 
-    @example(machine_data.EXAMPLE)
-    def test_go_machine_loads_the_snapshot_and_the_commands_of_the_release(self):
-        leases = self.release.read("machine")["leases"]
-        self.release.unpack("machine", self.folder)
+    def test_go_locks_go_on_with_the_state_of_the_release(self):
+        leases = RELEASE.read("machine")["leases"]
+        RELEASE.unpack("machine", self.folder)
         self.output(QUORUMCTL, "restore", "--from=machine")
         with machine_data.serving(self.build("locks"), self.nodes) as service:
             self.assertEqual({lock: service.lease(lock) for lock in leases}, leases)
             new = service.acquire("today", "cat")
-        if "epoch" not in new:
-            self.assertEqual(new["token"], len(leases) + 1)
-        # From 0.4.0 on, the fencing token is a position in the log.
         for old in leases.values():
-            self.assertGreater(*((one.get("epoch", 0), one["token"]) for one in (new, old)))
+            self.assertGreater((new["epoch"], new["token"]), (old["epoch"], old["token"]))
 
     def restored_orders(self) -> LocalCluster:
         """Starts a node for this case alone, because other cases have the same topics."""
@@ -250,23 +231,18 @@ class Examples:
             cluster.ctl(f"append orders:0 {following}")
         self.assertEqual(results(), ["coffee", "juice"])
 
-    @example("client/examples/go/consume")
     def test_go_consume(self) -> None:
         self.check_consumer(self.build("consume"))
 
-    @example("client/examples/go/pipeline")
     def test_go_pipeline(self) -> None:
         self.check_pipeline([self.build("pipeline")], ["orders", "invoices"])
 
-    @example("client/examples/python/consume.py")
     def test_python_consume(self) -> None:
         self.check_consumer(PYTHON, "-B", self.folder / "client/examples/python/consume.py")
 
-    @example("client/examples/python/pipeline.py")
     def test_python_pipeline(self) -> None:
         self.check_pipeline([PYTHON, "-B", self.folder / "client/examples/python/pipeline.py"], [])
 
-    @example("client/examples/java/consumer/Billing.java")
     def test_java_consume(self) -> None:
         self.check_consumer("java", "-XX:TieredStopAtLevel=1", "-cp", self.java_library(),
                             self.folder / "client/examples/java/consumer/Billing.java")
@@ -281,7 +257,6 @@ class Examples:
                         "dependency:copy-dependencies", folder="client/java")
         return f"{target}/*:{target}/dependency/*"
 
-    @example("docs/clients/java.md")
     def test_java_manual(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         library = self.java_library()
@@ -296,9 +271,6 @@ class Examples:
         self.output("javac", "-proc:none", "-cp", library, *folder.glob("*.java"))
         java = ["java", "-XX:TieredStopAtLevel=1", "-cp", f"{folder}:{library}"]
         self.assertEqual(self.output(*java, "Orders"), "tail: paid\ntable: paid\n")
-        if self.release.name == "2010ff4":
-            program = ROOT / "tests/releases/FurtherKey.java"
-            self.assertEqual(self.output(*java, program, cluster.addresses[1]), "true paid\n")
         for number in (1, 2):
             self.assertEqual(self.output(*java, "Visits"), f"visit {number}\n")
             member = self.spawn(*java, "Controller")
@@ -307,7 +279,6 @@ class Examples:
             member.process.terminate()
             member.end()
 
-    @example("client/examples/python/scheduler.py")
     def test_python_scheduler(self):
         self.create_table("jobs")
         self.addCleanup(self.output, QUORUMCTL, "topic", "delete", "jobs")
@@ -317,24 +288,17 @@ class Examples:
         wait_until("a decision", lambda: self.values("jobs") == "coffee\nant\n")
         self.stop(copy)
 
-    @example("docs/clients/python.md", "docs/clients.md")
     def test_python_manual(self):
-        page = self.folder / "docs/clients/python.md"
-        # Version 0.2.0 had one page for all languages.
-        section = (page if page.exists() else self.folder / "docs/clients.md").read_text()
+        page = (self.folder / "docs/clients/python.md").read_text()
         *programs, test, controller, election = re.findall(
-            r"(?s)```python\n(.*?)```", section.replace("127.0.0.1:7101", self.nodes))
-        # The order of the other programs differs between releases.
+            r"(?s)```python\n(.*?)```", page.replace("127.0.0.1:7101", self.nodes))
         (plain,) = (text for text in programs if "order-7" in text)
         (with_asyncio,) = (text for text in programs if "asyncio" in text)
-        # The counter is there since version 0.4.0. From 0.6.0 on, it is a lock and a watch of KV.
-        counters = [text for text in programs if text not in (plain, with_asyncio)]
-        # Other cases may use the same topics, whose names differ between releases.
-        for text in (with_asyncio, *counters):
-            for topic in re.findall(r'create_topic\("(\w+)"', text):
-                self.addCleanup(self.output, QUORUMCTL, "topic", "delete", topic)
-        for counter in counters:
-            self.assertEqual(self.output(PYTHON, "-Bc", counter), "b'1'\n")
+        (with_keys,) = (text for text in programs if text not in (plain, with_asyncio))
+        # Other cases use the same topics.
+        for topic in re.findall(r'create_topic\("(\w+)"', with_asyncio + with_keys):
+            self.addCleanup(self.output, QUORUMCTL, "topic", "delete", topic)
+        self.assertEqual(self.output(PYTHON, "-Bc", with_keys), "b'1'\n")
         self.assertEqual(self.output(PYTHON, "-Bc", plain), "b'order-7' b'paid'\nb'paid'\n")
         self.assertEqual(self.output(PYTHON, "-Bc", with_asyncio), "b'running'\n")
         for text, line in [(controller, "owner 1 of"), (controller, "owner 2 of"),
@@ -346,15 +310,12 @@ class Examples:
         self.output(PYTHON, "-Bm", "unittest", "test_app.OrdersTest")
 
 
-def load_tests(loader, suite, unused_pattern):
-    for release in all_releases():
-        for today in (False, True) if release.has_packages else ():
-            name = f"{release.name}_with_{'todays' if today else 'its_own'}_packages"
-            case = type(name, (Examples, unittest.TestCase), {"release": release, "today": today})
-            has = release.introduces if today else release.sources
-            suite.addTests(case(test) for test in loader.getTestCaseNames(case)
-                           if any(map(has, getattr(case, test).paths)))
-    return suite
+class ReleasedPackagesTest(Examples, unittest.TestCase):
+    today = False
+
+
+class TodaysPackagesTest(Examples, unittest.TestCase):
+    today = True
 
 
 if __name__ == "__main__":

@@ -1,5 +1,4 @@
-"""Runs the programs of the folder `programs` against today's server, with the libraries of the
-releases for which they were written, and with today's.
+"""Runs the programs of the folder `programs` with today's libraries and server.
 
 usage: programs_test.py QUORUMD QUORUMCTL PYTHON
 
@@ -20,64 +19,44 @@ from collections.abc import Callable
 import case_report
 import generated_stubs
 from local_cluster import WAIT_SECONDS, LocalCluster
-from release import FOLDER, Release
+from release import FOLDER, all_releases
 
 sys.path.append(os.path.join(generated_stubs.ROOT, "tests", "faults"))
 
 from builds import JVM_FLAGS  # noqa: E402
 from call_proxy import CallProxy, Hook  # noqa: E402
-from released_lockers import RELEASES  # noqa: E402
 
 QUORUMD, QUORUMCTL, PYTHON = map(os.path.abspath, sys.argv[1:4])
 ROOT = pathlib.Path(generated_stubs.ROOT)
 SCRATCH = tempfile.TemporaryDirectory()
 generated_stubs.make(os.path.join(SCRATCH.name, "stubs"))
 
-TODAY = "today"
 # A library buffers far fewer records of 1 KB, so a reader crashes among them.
 RESTORED = 12_000
 
 
 @functools.cache
-def libraries_of(version: str) -> pathlib.Path:
-    if version == TODAY:
-        return ROOT / "client"
-    folder = pathlib.Path(SCRATCH.name, version)
-    return Release(RELEASES[version]).unpack("source", folder) / "client"
-
-
-def compile_java(class_path: str, *sources: pathlib.Path) -> str:
-    """Returns the class path with the new classes in front."""
-    folder = tempfile.mkdtemp(dir=SCRATCH.name)
-    subprocess.run(["javac", *(f"-J{flag}" for flag in JVM_FLAGS), "-proc:none", "-cp", class_path,
-                    "-d", folder, *sources], check=True)
-    return f"{folder}:{class_path}"
+def java_library() -> str:
+    return subprocess.check_output([ROOT / "tools/install/java_client.sh"], text=True).strip()
 
 
 @functools.cache
-def class_path_of(version: str) -> str:
-    if version == TODAY:
-        return subprocess.check_output([ROOT / "tools/install/java_client.sh"], text=True).strip()
-    # The release's classes come first, so today's jar adds only the generated stubs.
-    sources = libraries_of(version).glob("java/src/main/**/*.java")
-    return compile_java(class_path_of(TODAY), *sources)
-
-
-def build(name: str, version: str) -> list[str]:
+def build(name: str) -> list[str]:
     source = FOLDER / "programs" / name
     if source.suffix == ".py":
-        return ["env", f"PYTHONPATH={libraries_of(version)}/python", PYTHON, "-B", str(source)]
+        return ["env", f"PYTHONPATH={ROOT}/client/python", PYTHON, "-B", str(source)]
     if source.suffix == ".java":
-        class_path = compile_java(class_path_of(version), source)
-        return ["java", *JVM_FLAGS, "-cp", class_path, source.stem]
-    program = os.path.join(SCRATCH.name, f"{source.stem}-{version}")
+        subprocess.run(["javac", *(f"-J{flag}" for flag in JVM_FLAGS), "-proc:none", "-cp",
+                        java_library(), "-d", SCRATCH.name, source], check=True)
+        return ["java", *JVM_FLAGS, "-cp", f"{SCRATCH.name}:{java_library()}", source.stem]
+    program = os.path.join(SCRATCH.name, source.stem)
     subprocess.run(["go", "build", "-buildvcs=false", "-o", program, source],
-                   cwd=libraries_of(version) / "go", check=True)
+                   cwd=ROOT / "client/go", check=True)
     return [program]
 
 
 class ProgramsTest(unittest.TestCase):
-    """load_tests makes a case of each check for each of its programs and versions."""
+    """load_tests makes a case of each check for each of its programs."""
 
     def setUp(self) -> None:
         self.folder = self.enterContext(tempfile.TemporaryDirectory())
@@ -108,34 +87,34 @@ class ProgramsTest(unittest.TestCase):
         self.ctl("restore orders --from=backup --replace")
         self.ctl("append orders:0 end")
 
-    def mirror_keeps_all_restored_records(self, name: str, version: str) -> None:
+    def mirror_keeps_all_restored_records(self, name: str) -> None:
         self.restore_orders()
-        self.assertEqual(self.finish(*build(name, version), self.node).stdout, f"{RESTORED}\n")
+        self.assertEqual(self.finish(*build(name), self.node).stdout, f"{RESTORED}\n")
 
-    def pipeline_resumes_among_restored_records(self, name: str, version: str) -> None:
+    def pipeline_resumes_among_restored_records(self, name: str) -> None:
         self.restore_orders()
-        handled = self.finish(*build(name, version), self.node).stdout.split()
+        handled = self.finish(*build(name), self.node).stdout.split()
         # A difference of such long lists would take minutes to print.
         self.assertTrue(handled == list(map(str, range(RESTORED))), f"{len(handled)} were handled")
 
-    def handled_refusal_is_not_logged(self, name: str, version: str) -> None:
+    def handled_refusal_is_not_logged(self, name: str) -> None:
         self.ctl("topic create orders")
-        done = self.finish(*build(name, version), self.node)
+        done = self.finish(*build(name), self.node)
         self.assertEqual((done.stdout, done.stderr), ("RECORD_TOO_LARGE\n", ""))
 
-    def close_logs_the_sends_that_it_drops(self, name: str, version: str) -> None:
+    def close_logs_the_sends_that_it_drops(self, name: str) -> None:
         def drop_appends(method: str, request: bytes, send_copy: Callable[[], None]) -> None:
             if method.startswith("Append"):
                 raise ConnectionError
 
         self.ctl("topic create orders")
-        done = self.finish(*build(name, version), self.start_proxy(drop_appends))
+        done = self.finish(*build(name), self.start_proxy(drop_appends))
         self.assertEqual(done.stdout, "<nil>\n")
         self.assertRegex(done.stderr, r"nobody awaits it.*\b1000\b")
 
-    def prefix_topic_is_never_misread(self, name: str, version: str) -> None:
-        """KV works, although each write loses its first response. Only `acme` has the same
-        partition under the hash of the whole key, so a release is refused for `acme/db1`."""
+    def prefix_topic_is_never_misread(self, name: str) -> None:
+        """KV works, although each write loses its first response. The hash of the whole key
+        would put `acme/db1` into another partition."""
         from quorum.v1 import commit_pb2
 
         repeated = []
@@ -151,39 +130,50 @@ class ProgramsTest(unittest.TestCase):
             self.ctl(f"topic create {topic} {kind} --partitions=8 --config=key.partitioner=prefix")
         self.ctl("put plain acme before")
         home = json.loads(self.ctl("put plain acme/db1 before -o json"))["partition"]
-        printed = self.finish(*build(name, version), self.start_proxy(lose_response)).stdout
+        printed = self.finish(*build(name), self.start_proxy(lose_response)).stdout
         served = f"before partition={home}"
         self.assertEqual(printed.splitlines(), [
             "get large", "list large ready locked", "watch large ready locked",
-            "acme/db1 " + (served if version == TODAY else "INVALID_REQUEST INVALID_REQUEST"),
-            f"acme {served}"])
+            f"acme/db1 {served}", f"acme {served}"])
 
         stored = self.ctl("tail live --until-end --linearizable -o raw").split()
         for value in ("new", "other", "large", "ready", "locked"):
             self.assertIn(value.encode(), repeated)
             self.assertEqual(stored.count(value), 1, value)
         stored = self.ctl("tail plain --until-end --linearizable -o raw").split()
-        self.assertEqual(stored.count("after"), 2 if version == TODAY else 1)
+        self.assertEqual(stored.count("after"), 2)
+
+    def further_key_joins_the_partition_of_its_state(self, name: str) -> None:
+        self.assertEqual(self.finish(*build(name), self.node).stdout, "true paid\n")
+
+    def machine_loads_the_data_of_each_release(self, name: str) -> None:
+        for release in (each for each in all_releases() if each.has("machine")):
+            with self.subTest(release.name):
+                release.unpack("machine", pathlib.Path(self.folder, release.name))
+                self.ctl(f"restore locks --from={release.name}/machine --replace")
+                found = json.loads(self.finish(*build(name), self.node).stdout)
+                leases = release.read("machine")["leases"]
+                self.assertEqual({lock: found.get(lock) for lock in leases}, leases)
 
 
 CHECKS = [
-    (ProgramsTest.mirror_keeps_all_restored_records, ["mirror.py", "Mirror.java"], ["0.7.0"]),
-    (ProgramsTest.pipeline_resumes_among_restored_records, ["relay.py", "Relay.java"], ["0.8.0"]),
-    (ProgramsTest.handled_refusal_is_not_logged, ["refusal.py"], ["0.7.0"]),
-    (ProgramsTest.close_logs_the_sends_that_it_drops, ["unflushed.go"], []),
-    (ProgramsTest.prefix_topic_is_never_misread, ["tenant.go", "Tenant.java", "tenant.py"],
-     ["0.6.0", "0.7.0", "0.8.0"]),
+    (ProgramsTest.mirror_keeps_all_restored_records, ["mirror.py", "Mirror.java"]),
+    (ProgramsTest.pipeline_resumes_among_restored_records, ["relay.py", "Relay.java"]),
+    (ProgramsTest.handled_refusal_is_not_logged, ["refusal.py"]),
+    (ProgramsTest.close_logs_the_sends_that_it_drops, ["unflushed.go"]),
+    (ProgramsTest.further_key_joins_the_partition_of_its_state, ["FurtherKey.java"]),
+    (ProgramsTest.prefix_topic_is_never_misread, ["tenant.go", "Tenant.java", "tenant.py"]),
+    (ProgramsTest.machine_loads_the_data_of_each_release, ["machine.go"]),
 ]
 
 
 def load_tests(loader: unittest.TestLoader, suite: unittest.TestSuite,
                unused_pattern: str | None) -> unittest.TestSuite:
-    for check, names, versions in CHECKS:
+    for check, names in CHECKS:
         for name in names:
-            for version in (*versions, TODAY):
-                test = f"test_{check.__name__}_{name.partition('.')[2]}_{version}"
-                setattr(ProgramsTest, test, lambda case, c=check, n=name, v=version: c(case, n, v))
-                suite.addTest(ProgramsTest(test))
+            test = f"test_{check.__name__}_{name.partition('.')[2]}"
+            setattr(ProgramsTest, test, lambda case, c=check, n=name: c(case, n))
+            suite.addTest(ProgramsTest(test))
     return suite
 
 

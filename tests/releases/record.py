@@ -10,12 +10,11 @@ import subprocess
 import sys
 import tempfile
 
-import generated_stubs
 import interface
 import machine_data
 import operations_document
-from mixed_cluster import Programs
-from release import FOLDER, JAVA_PACKAGE, PACKAGES, SOURCES, Release
+from mixed_cluster import COMPRESSING, Programs
+from release import FOLDER, SOURCES, Release
 from secured_data import record_secured
 from stored_data import Recorder
 
@@ -23,41 +22,31 @@ BUILD_FILE = """\
 # Made by ./dev record-release; see ../README.md.
 load("//tests/releases:defs.bzl", "release_tests")
 
-release_tests(cpp_examples = [{}])
+release_tests()
 """
 
 
-def keep_sources(release: Release, paths_kept: list[str]) -> None:
-    command = ["git", "-c", "safe.directory=*", "archive", release.name, *paths_kept]
+def keep_sources(release: Release) -> None:
+    command = ["git", "-c", "safe.directory=*", "archive", release.name, *SOURCES]
     tar = subprocess.run(command, cwd=FOLDER.parents[1], check=True, stdout=subprocess.PIPE).stdout
     (release.folder / "source.tar.gz").write_bytes(gzip.compress(tar, mtime=0))
 
 
-def write_build_file(release: Release) -> None:
-    """A C++ example that an earlier release has unchanged is compiled and run there."""
-    lines = "".join(f'    "{path.removeprefix("client/examples/")}",\n'
-                    for path in sorted(release.sources("client/examples"))
-                    if path.endswith(".cc") and release.introduces(path))
-    (release.folder / "BUILD.bazel").write_text(BUILD_FILE.format(lines and f"\n{lines}"))
-
-
 def record(release: Release, quorumd: pathlib.Path, quorumctl: pathlib.Path) -> None:
-    with tempfile.TemporaryDirectory() as name:
-        scratch = pathlib.Path(name)
-        for part in ("data", "secured", "machine", "interface"):
-            (scratch / part).mkdir()
-        generated_stubs.make(str(scratch / "stubs"))
-        programs = Programs(quorumd, quorumctl, scratch / "data")
-        keep_sources(release, SOURCES + (PACKAGES if programs.has_lead else [])
-                     + (JAVA_PACKAGE if programs.has_keys else []))
-        write_build_file(release)
-        Recorder(release, programs).record()
-        if programs.has_lead:
-            record_secured(release, Programs(quorumd, quorumctl, scratch / "secured"))
-        if release.sources(machine_data.EXAMPLE):
-            machine_data.record_machine(release, Programs(quorumd, quorumctl, scratch / "machine"))
-        facts = interface.describe(Programs(quorumd, quorumctl, scratch / "interface"))
-        release.write("interface", facts)
+    """Takes all schemas, examples and libraries from the commit, because the tree may be newer."""
+    with tempfile.TemporaryDirectory() as scratch:
+        def programs(part: str, flags: tuple[str, ...] = ()) -> Programs:
+            folder = pathlib.Path(scratch, part)
+            folder.mkdir()
+            return Programs(quorumd, quorumctl, folder, serve_flags=flags)
+
+        keep_sources(release)
+        (release.folder / "BUILD.bazel").write_text(BUILD_FILE)
+        sys.path.insert(0, str(release.make_stubs(pathlib.Path(scratch, "source"))))
+        Recorder(release, programs("data", COMPRESSING)).record()
+        record_secured(release, programs("secured"))
+        machine_data.record_machine(release, programs("machine"))
+        release.write("interface", interface.describe(programs("interface")))
 
 
 def main() -> None:
@@ -70,7 +59,7 @@ def main() -> None:
     except BaseException:
         shutil.rmtree(release.folder)
         raise
-    print(f"recorded {release.folder}; set NEWEST in tests/releases/defs.bzl, and commit both")
+    print(f"recorded {release.folder}; go on with 'Add a release' in tests/releases/README.md")
 
 
 if __name__ == "__main__":

@@ -2,18 +2,19 @@
 
 import dataclasses
 import functools
-import itertools
 import json
 import pathlib
+import shutil
+import subprocess
 import tarfile
 from typing import Any
 
 FOLDER = pathlib.Path(__file__).resolve().parent
-# The parts of a release's tree that users copy or generate code from.
-SOURCES = ["buf.yaml", "proto", "client/examples", "client/service_config.json"]
-# The same for a release with client packages. The manual has the examples of the Python package.
-PACKAGES = ["client/go", "client/python/quorum_client", "docs/clients/python.md"]
-JAVA_PACKAGE = ["client/java", "docs/clients/java.md"]
+# The parts of a release's tree that users copy, import, deploy or generate code from. The manual
+# has the examples of the packages for Java and Python.
+SOURCES = ["buf.yaml", "proto", "client/examples", "client/service_config.json", "client/go",
+           "client/java", "client/python/quorum_client", "deploy", "docs/clients/java.md",
+           "docs/clients/python.md"]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -27,26 +28,15 @@ class Release:
     def has(self, part: str) -> bool:
         return (self.folder / f"{part}.json").exists()
 
-    @functools.cached_property
-    def _all_sources(self) -> dict[str, bytes]:
-        with tarfile.open(self.folder / "source.tar.gz") as archive:
-            files = ((entry.name, archive.extractfile(entry)) for entry in archive)
-            return {name: file.read() for name, file in files if file}
-
-    def sources(self, path: str) -> dict[str, bytes]:
-        """The contents of a file of source.tar.gz, or of all files of a folder, by their paths."""
-        return {name: data for name, data in self._all_sources.items()
-                if f"{name}/".startswith(f"{path}/")}
-
-    def introduces(self, path: str) -> bool:
-        """Whether the release has a file or folder that no earlier one has in this form."""
-        earlier = itertools.takewhile(lambda other: other != self, all_releases())
-        sources = self.sources(path)
-        return bool(sources) and all(other.sources(path) != sources for other in earlier)
-
-    @property
-    def has_packages(self) -> bool:
-        return bool(self.sources("client/python/quorum_client"))
+    def make_stubs(self, folder: pathlib.Path) -> pathlib.Path:
+        """Generates Python stubs of the release's own schemas in a new folder."""
+        schemas, stubs = self.unpack("source", folder) / "proto", folder / "stubs"
+        stubs.mkdir()
+        protos = [*schemas.glob("quorum/v1/*.proto"), *schemas.glob("google/rpc/*.proto")]
+        subprocess.run(["protoc", f"-I{schemas}", f"--python_out={stubs}",
+                        f"--plugin=protoc-gen-grpc_python={shutil.which('grpc_python_plugin')}",
+                        f"--grpc_python_out={stubs}", *protos], check=True)
+        return stubs
 
     def read(self, part: str) -> Any:
         return json.loads((self.folder / f"{part}.json").read_text(encoding="utf-8"))
@@ -67,6 +57,24 @@ class Release:
         return parent
 
 
+# The only release of format level 0, and the last one below level 7.
+LEVEL_ZERO, LEVEL_SIX = Release("063c612"), Release("5f5cf77")
+
+
+def part_of(found: Any, recorded: Any) -> Any:
+    """Returns `found` without the JSON members that the release did not know."""
+    if isinstance(found, dict) and isinstance(recorded, dict):
+        # Before 0.3.0, replicaCount did not follow reassignments.
+        if found.get("configuredReplicaCount") and "configuredReplicaCount" not in recorded:
+            found = found | {"replicaCount": found["configuredReplicaCount"]}
+        return {name: part_of(found[name], recorded[name]) for name in found if name in recorded}
+    if isinstance(found, list) and isinstance(recorded, list):
+        return [part_of(*pair) for pair in zip(found, recorded, strict=False)] + (
+            found[len(recorded):]
+        )
+    return found
+
+
 def _without_owner(entry: tarfile.TarInfo) -> tarfile.TarInfo:
     entry.uid = entry.gid = 0
     entry.uname = entry.gname = ""
@@ -78,3 +86,8 @@ def all_releases() -> list[Release]:
     """The complete records, in the order in which they were made."""
     releases = [Release(path.parent.name) for path in FOLDER.glob("*/stopped.json")]
     return sorted(releases, key=lambda release: (release.read("stopped")["time"], release.name))
+
+
+def newest_release() -> Release:
+    """The only release whose programs must keep working, and which has its sources."""
+    return all_releases()[-1]

@@ -1,6 +1,5 @@
 """Moves a loaded cluster of older programs to TLS and grants, by rolling restarts, and checks every
-acknowledged record. `./dev upgrade-test COMMIT --secure` runs it. This is case 18 of the tests of
-TLS.
+acknowledged record. `./dev upgrade-test COMMIT --secure` runs it.
 
 usage: securing_test.py OLD_QUORUMD OLD_QUORUMCTL QUORUMD QUORUMCTL
 """
@@ -143,7 +142,7 @@ class SecuringTest(unittest.TestCase):
             self.cluster.await_page(node, "/stoppable")
             self.cluster.stop([node])
             if step == 0:
-                # Since 0.2.0, a node that has run with TLS needs this consent to run without it.
+                # A node that has run with TLS needs this consent to run without it.
                 (self.old.folder / f"node{node}/security").unlink(missing_ok=True)
             self.cluster.start(self.new if step > 0 else self.old, [node])
             self.await_progress()
@@ -154,7 +153,6 @@ class SecuringTest(unittest.TestCase):
 
     def grant(self) -> None:
         own = f"--bootstrap={peer_address(1)} --direct --tls-dir={self.cluster.tls_dirs[1]}"
-        self.new.insist(f"quorumctl {own} cluster upgrade")
         self.new.insist(f"quorumctl {own} access grant cn:admin admin")
         admin = f"--tls-dir={self.certificates['admin']}"
         for grant in ("cn:app write load", "cn:app read load", "cn:reader read load"):
@@ -202,8 +200,6 @@ class SecuringTest(unittest.TestCase):
                 self.assertEqual(stored, writer.records, f"node {node}")
 
     def test_no_acknowledged_record_is_lost(self) -> None:
-        if not self.old.has_format_levels:
-            self.fail("these programs cannot run beside today's; upgrade the cluster first")
         with self.cluster:
             self.cluster.found(self.old)
             self.start_load()

@@ -15,6 +15,7 @@ data_test.py reads the notes. A note has these members:
   keys       the notes of key_data.py, by topic; only from format level 5 on
   history    commands, with the past writes that they print; only from format level 6 on
   protected  topics that cannot be deleted; only from format level 7 on
+  groups     consumers, with the records after their stored positions; only from 0.9.0 on
   time       of the recording, in seconds since 1970
 """
 
@@ -31,6 +32,7 @@ from local_cluster import WAIT_SECONDS, wait_until
 from mixed_cluster import NODES, MixedCluster, Programs, directory_id, json_lines
 from release import Release
 from stamped import Stamp, connect
+from stored_frames import COMPRESSED, await_forms
 
 DIRECTORIES = [f"node{node}" for node in NODES]
 ODD_RECORDS = [
@@ -38,6 +40,7 @@ ODD_RECORDS = [
     {"key": "", "value": "", "timestampMs": "1000"},
 ]
 REWRITE = "rewrite users --partitions=4 --compact"
+CONSUME = "quorumctl consume signups --group=mailer --until-end -o raw -- cat"
 EPOCH_BEFORE_RESTORE = 1_000_000
 # A series merges its files below 64 KiB. With values of this size, it also links some.
 PADDING = "x" * 24_000
@@ -55,58 +58,45 @@ class Recorder:
     def __init__(self, release: Release, programs: Programs) -> None:
         self._release, self._programs = release, programs
         self._cluster = MixedCluster(programs.folder)
-        self._logs = ["orders:0", "orders:1", "again:0"]
+        self._logs = ["orders:0", "orders:1", "again:0", "squeezed:0"]
         self._tables: list[str] = []
-        self._keys: KeyRecorder | None = None
         self._note: dict[str, Any] = {"snapshots": {}, "repeats": [], "fenced": [], "deleted": {}}
 
     def record(self) -> None:
         with self._cluster:
             self._cluster.found(self._programs)
-            if self._programs.has_key_service:
-                self._keep_merged_series()
+            self._keep_merged_series()
             self._store_logs()
-            if self._programs.has_format_levels:
-                self._store_short_logs()
-            if self._programs.has_lead:
-                self._store_lead()
-            if self._programs.has_growth:
-                self._store_growth()
-                self._keep_rewritten()
-            if self._programs.has_keys:
-                self._store_level_four()
-            if self._programs.has_key_service:
-                self._store_keys()
-            if self._programs.has_history:
-                self._store_history()
-            if self._programs.has_prefixes:
-                self._store_protection()
-            if self._programs.has_lead:
-                self._keep_series()
-            if self._programs.has_format_levels:
-                self._keep_backup()
-            self._note_answers()
+            self._store_short_logs()
+            self._store_lead()
+            self._store_growth()
+            self._keep_rewritten()
+            self._store_level_four()
+            keys = self._store_keys()
+            self._store_history()
+            self._store_protection()
+            self._store_group()
+            self._keep_series()
+            self._keep_backup(keys)
+            self._note_answers(keys)
             self._cluster.stop()
             self._keep("stopped", DIRECTORIES)
-            if self._programs.has_keys:
-                self._keep_rescued()
+            self._keep_rescued()
 
             # The records of this second life are only in the write-ahead log.
             self._cluster.start(self._programs)
             self._append("orders:0", numbers(100, 4), "--batch=2")
             self._store_producers("orders", 1, "second")
             self._delete("late")
-            if self._programs.has_lead:
-                self._replace_owner()
-            if self._programs.has_growth:
-                self._grow(4)
-            if self._keys:
-                self._keys.change("second")
-            self._note_answers()
+            self._replace_owner()
+            self._grow(4)
+            keys.change("second")
+            self._store_compressed("second")
+            self._move_position("second")
+            self._note_answers(keys)
             self._cluster.kill()
             self._keep("killed", DIRECTORIES)
-            if self._programs.has_format_levels:
-                self._keep_recovery()
+            self._keep_recovery(keys)
 
     def _ctl(self, words: str, lines: str = "") -> str:
         return self._programs.output(f"quorumctl {words}", lines)
@@ -147,6 +137,8 @@ class Recorder:
         self._programs.insist(f"quorumctl elect orders:0 --to={leader % len(NODES) + 1}")
         self._store_producers("orders", 0, "first")
         self._store_odd_records()
+        self._ctl("topic create squeezed --replicas=3")
+        self._store_compressed("first")
         self._delete("gone")
         self._delete("again")
         del self._note["deleted"]["again"]
@@ -159,6 +151,13 @@ class Recorder:
 
         request = {"topic": "orders", "partition": 1, "records": ODD_RECORDS}
         connect().Append(json_format.ParseDict(request, log_pb2.AppendRequest()), WAIT_SECONDS)
+
+    def _store_compressed(self, mark: str) -> None:
+        value = f"compressed-{mark} " * 300
+        self._append("squeezed:0", value + "\n")
+        for directory in DIRECTORIES:
+            forms = await_forms(self._programs.folder / directory, value.encode())
+            assert forms == [COMPRESSED], f"{directory} has the batch as {forms}"
 
     def _fold(self, partition: str, key: str = "filler") -> None:
         end = self._offset(partition, "latest")
@@ -265,12 +264,13 @@ class Recorder:
         gets = [f"quorumctl get owners:0 shard-{number} -o raw" for number in (0, 1)]
         self._note["gets"] = {command: self._programs.output(command) for command in gets}
 
-    def _store_keys(self) -> None:
+    def _store_keys(self) -> KeyRecorder:
         """One partition gets a snapshot, which follows the first resume token and stamps."""
-        self._keys = KeyRecorder(self._programs)
+        keys = KeyRecorder(self._programs)
         filler = json.loads(self._ctl(f"put {KEYS} {STAMPED} x -o json"))
         self._fold(f"{KEYS}:{filler['partition']}", STAMPED)
-        self._keys.change("compacted")
+        keys.change("compacted")
+        return keys
 
     def _store_history(self) -> None:
         """Stores the settings of format level 6, and writes that only a history keeps."""
@@ -291,6 +291,19 @@ class Recorder:
         self._logs.append("guarded:0")
         self._programs.insist("quorumctl topic alter past --config=deletion.protection=true")
         self._note["protected"] = ["guarded", "past"]
+
+    def _store_group(self) -> None:
+        self._ctl("topic create signups --replicas=3")
+        self._ctl("topic create mailer --replicas=3 --config=cleanup.policy=compact")
+        self._tables.append("mailer:0")
+        self._move_position("first")
+
+    def _move_position(self, mark: str) -> None:
+        """The group stores its position at the end of its input, which then gets a record."""
+        self._append("signups:0", f"handled-{mark}\n")
+        self._programs.insist(CONSUME)
+        self._append("signups:0", f"unread-{mark}\n")
+        self._note["groups"] = {CONSUME: f"unread-{mark}\n"}
 
     def _keep_merged_series(self) -> None:
         """Keeps the end of a pruned series, whose files are partly merged and partly linked."""
@@ -329,7 +342,7 @@ class Recorder:
         self._release.pack("series", self._programs.folder, ["series"])
         self._release.write("series", {"backups": backups})
 
-    def _note_answers(self) -> None:
+    def _note_answers(self, keys: KeyRecorder) -> None:
         # A follower may lag, and these answers must hold every acknowledged record.
         time.sleep(2)
         commands = [records_command(log) for log in self._logs]
@@ -338,40 +351,34 @@ class Recorder:
             command: self._lines(command)
             for command in [*commands, "quorumctl topic list -o json"]
         }
-        if self._keys:
-            self._note["keys"] = self._keys.note()
+        self._note["keys"] = keys.note()
 
     def _keep(self, part: str, directories: list[str]) -> None:
         self._release.pack(part, self._programs.folder, directories)
         topics = self._note["answers"]["quorumctl topic list -o json"][0]["topics"]
         ids = {topic["name"]: topic["topicId"] for topic in topics}
-        dump = "quorumd dump log" + (" --records" if self._programs.has_format_levels else "")
         dumps = {}
         for directory in directories:
-            commands = [f"{dump} --partition={ids['orders']}:0"]
-            if "moved" in ids and directory != "node2":
-                commands.append(f"{dump} --partition={ids['moved']}:0")
-            if "shards" in ids:
-                commands.append(f"{dump} --partition={ids['shards']}:0")
+            logs = ["orders", "shards", "squeezed", *([] if directory == "node2" else ["moved"])]
+            commands = [f"quorumd dump log --records --partition={ids[log]}:0" for log in logs]
             for words in [*commands, "quorumd dump quorum-state", "quorumd verify"]:
                 command = f"{words} --data-dir={directory}"
                 dumps[command] = self._programs.output(command).splitlines()
         self._release.write(part, dict(self._note, dumps=dumps, time=int(time.time())))
 
-    def _keep_backup(self) -> None:
-        self._note_answers()
+    def _keep_backup(self, keys: KeyRecorder) -> None:
+        self._note_answers(keys)
         answers = dict(self._note["answers"])
         names = [each["name"] for each in answers.pop("quorumctl topic list -o json")[0]["topics"]]
         self._ctl(f"backup {' '.join(names)} --to=backup")
         self._release.pack("backup", self._programs.folder, ["backup"])
         note = {"topics": names, "answers": answers, "snapshots": self._note["snapshots"]}
-        note |= {name: self._note[name] for name in ("keys", "protected") if name in self._note}
+        note |= {name: self._note[name] for name in ("keys", "protected")}
         self._release.write("backup", note)
-        if self._programs.has_growth:
-            stream = self._programs.pipe(f"quorumctl backup {' '.join(names)} --to=-")
-            (self._release.folder / "stream.tar.xz").write_bytes(lzma.compress(stream))
+        stream = self._programs.pipe(f"quorumctl backup {' '.join(names)} --to=-")
+        (self._release.folder / "stream.tar.xz").write_bytes(lzma.compress(stream))
 
-    def _keep_recovery(self) -> None:
+    def _keep_recovery(self, keys: KeyRecorder) -> None:
         """Keeps the files of a recovery from the killed node 1, and the directory afterwards."""
         folder = self._programs.folder
         inspection = self._programs.output("quorumd recover inspect --data-dir=node1")
@@ -386,10 +393,10 @@ class Recorder:
         self._programs.output(f"quorumd recover apply recovery.plan --data-dir=node1 {accept}")
         self._cluster.spawn(self._programs, 1)
         self._ctl("append orders:0 recovered --timeout=30s")
-        self._note_answers()
+        self._note_answers(keys)
         self._cluster.stop([1])
         # A later release may shut out the producers from before a recovery.
         self._note["repeats"] = []
-        for note in self._note.get("keys", {}).values():
-            note.pop("commits", None)
+        for note in self._note["keys"].values():
+            del note["commits"]
         self._keep("recovered", ["node1"])

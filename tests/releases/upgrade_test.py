@@ -3,10 +3,9 @@
 
 usage: upgrade_test.py OLD_QUORUMD OLD_QUORUMCTL QUORUMD QUORUMCTL [ROUND_TRIP_MS] [--NEW_FLAG...]
 
-The cluster rolls forward, back, forward again, and through `cluster upgrade`. Programs without
-format levels cannot run together with today's, so all their nodes stop at once, and never return.
-Programs of the same format level return once more at the end.
-Programs with TLS take the same way once more, as a secured cluster.
+The cluster rolls forward, back, forward again, and through `cluster upgrade`. Old programs of the
+same format level return once more at the end. A secured cluster takes the same way, and so does one
+that begins at format level 6.
 """
 
 import collections
@@ -23,10 +22,11 @@ import generated_stubs
 import grpc
 import operations_document
 from key_data import PREFIX, KeyTopic, map_of
-from level_seven import LevelSeven
 from local_cluster import WAIT_SECONDS, wait_until
 from mixed_cluster import (
     BOOTSTRAP,
+    COMPRESSING,
+    LEVEL_MIN,
     NODES,
     MixedCluster,
     Programs,
@@ -34,8 +34,9 @@ from mixed_cluster import (
     address,
     json_lines,
 )
+from release import LEVEL_SIX, part_of
 from stamped import PASSING, Stamp, connect, disconnect, info_of, open_channel, reason_of
-from stored_frames import COMPRESSED, PLAIN, await_forms, content_of, files_of, frames_in
+from stored_frames import COMPRESSED, PLAIN, await_forms
 
 PATHS = [pathlib.Path(path).resolve() for path in sys.argv[1:5]]
 NEW_FLAGS = tuple(word for word in sys.argv[5:] if word.startswith("--"))
@@ -46,7 +47,7 @@ TABLE_KEYS = 20
 HOT_WRITERS = 3
 # Every second one names the version that it replaces.
 PUTTERS = 4
-# Every tenth value of `load` has this size, at which a leader of format level 7 compresses a batch.
+# Every tenth value of `load` has this size, at which a leader may compress a batch.
 LARGE_BYTES = 3000
 
 
@@ -187,15 +188,11 @@ class UpgradeTest(unittest.TestCase):
     def setUp(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         generated_stubs.make(str(folder / "stubs"))
-        self.old = Programs(*PATHS[:2], folder)
+        self.old = Programs(*PATHS[:2], folder, serve_flags=COMPRESSING)
         self.new = Programs(*PATHS[2:], folder, serve_flags=NEW_FLAGS)
-        self.rolls = self.old.has_format_levels
-        self.grows = self.old.has_growth
         self.cluster = MixedCluster(folder)
         self.topics = {}
         self.grants = []
-        self.putters = []
-        self.level_seven = None
         self.addCleanup(disconnect)
 
     def credentials(self, reader=False):
@@ -213,17 +210,14 @@ class UpgradeTest(unittest.TestCase):
         self.readers = [Reader("load", index, self.connect(reader=True))
                         for index in range(PARTITIONS)]
         self.clients = self.writers + self.readers
-        if self.rolls:
-            # Small segments make folds, so that a returning node loads an image of another build.
-            self.old.insist("quorumctl topic create table --replicas=3 "
-                            "--config=cleanup.policy=compact --config=segment.bytes=4096")
-            self.table = Writer("table", 0, self.connect())
-            self.clients.append(self.table)
-        if self.old.has_lead:
-            self.old.insist("quorumctl topic create owned --replicas=3")
-        if self.old.has_key_service:
-            self.start_keys(self.old)
-            self.add_putters()
+        # Small segments make folds, so that a returning node loads an image of another build.
+        self.old.insist("quorumctl topic create table --replicas=3 "
+                        "--config=cleanup.policy=compact --config=segment.bytes=4096")
+        self.table = Writer("table", 0, self.connect())
+        self.clients.append(self.table)
+        self.old.insist("quorumctl topic create owned --replicas=3")
+        self.start_keys()
+        self.add_putters()
         for client in self.clients:
             client.start()
             self.addCleanup(client.stop)
@@ -258,18 +252,16 @@ class UpgradeTest(unittest.TestCase):
     def work(self, step):
         """Checks that the load goes on, and that both quorumctl can change the catalog."""
         self.await_progress()
-        for programs in (self.old, self.new) if self.rolls else (self.old,):
+        for programs in (self.old, self.new):
             topic = f"topic-{len(self.topics)}"
             for name in (topic, "passing"):
                 programs.output(f"quorumctl topic create {name} --replicas=3")
             programs.output(f"quorumctl append {topic}:0 {shlex.quote(step)}")
             programs.output("quorumctl topic delete passing")
-            if self.grows:
-                programs.insist(f"quorumctl topic alter {topic} --partitions=2")
-                programs.output(f"quorumctl append {topic}:1 {shlex.quote(step)}")
+            programs.insist(f"quorumctl topic alter {topic} --partitions=2")
+            programs.output(f"quorumctl append {topic}:1 {shlex.quote(step)}")
             self.topics[topic] = step
-            if self.old.has_lead:
-                self.grants.append(programs.take_grant("owned")["token"])
+            self.grants.append(programs.take_grant("owned")["token"])
         self.assertEqual(self.grants, sorted(set(self.grants)), "each owner has a higher token")
         with self.assertRaises(grpc.RpcError) as caught:
             self.fenced.append(self.connect(), b"fenced")
@@ -280,15 +272,14 @@ class UpgradeTest(unittest.TestCase):
     def roll(self, programs, direction, nodes, killed=None):
         for node in nodes:
             self.cluster.await_page(node, "/stoppable")
-            if self.putters:
-                # The other nodes are then forwarding Puts to the one that ends.
-                self.new.insist(f"quorumctl elect puts:0 --to={node}")
-                self.await_progress(self.putters)
+            # The other nodes are then forwarding Puts to the one that ends.
+            self.new.insist(f"quorumctl elect puts:0 --to={node}")
+            self.await_progress(self.putters)
             (self.cluster.kill if node == killed else self.cluster.stop)([node])
             self.await_progress()
             self.cluster.start(programs, [node])
             # The node leads the catalog and a partition, so that each build serves the other.
-            for partition in ["__metadata:0", "load:0"] + (["puts:0"] if self.putters else []):
+            for partition in ("__metadata:0", "load:0", "puts:0"):
                 self.new.insist(f"quorumctl elect {partition} --to={node}")
             self.work(f"node {node} {direction}")
 
@@ -302,67 +293,49 @@ class UpgradeTest(unittest.TestCase):
         return json.loads(self.new.insist("quorumctl cluster describe -o json"))
 
     def level(self):
-        return self.describe().get("formatLevel")
+        return self.describe()["formatLevel"]
 
-    def check_keys_are_refused(self, all_new):
-        """Below their format level, no node may store what an older one would misread."""
-        if self.old.has_key_service:
-            return
-        commands = ["put table key value", "delete table 0", "list table", "watch table",
-                    "topic create keys --keys", "topic create leases --leases"]
-        for node, command in zip(NODES * 2, commands, strict=True):
-            refused = self.new.run(f"quorumctl {command} --bootstrap={address(node)}")
-            is_read = command.startswith(("list", "watch"))
-            self.assertEqual(refused.returncode, 1 if is_read else 5, refused.stderr)
-            # An old node knows neither the service nor the settings.
-            if all_new:
-                self.assertIn("FORMAT_LEVEL_TOO_LOW", refused.stderr)
-            if not command.startswith("topic"):
-                self.assertIn("quorumctl cluster upgrade", refused.stderr)
-
-    def start_keys(self, programs):
-        programs.insist("quorumctl topic create live --leases --partitions=2 --replicas=3")
-        programs.insist("quorumctl put live abandoned value --ttl=1s")
-        programs.output("quorumctl put live held value --ttl=24h --if-absent")
+    def start_keys(self):
+        self.old.insist("quorumctl topic create live --leases --partitions=2 --replicas=3")
+        self.old.insist("quorumctl put live abandoned value --ttl=1s")
+        self.old.output("quorumctl put live held value --ttl=24h --if-absent")
 
     def check_keys(self):
         """Tables also load the images and records that the old programs have written."""
         listing = "quorumctl list live --keys-only"
         wait_until("a key expires", lambda: self.new.insist(listing) == "held\n", pause=0.5)
-        if self.old.has_keys:
-            self.assertEqual(self.old.output("quorumctl get live held"), "value\n")
-        if self.rolls:
-            last = {value for _, value in self.table.records[-TABLE_KEYS:]}
-            for node in NODES:
-                listed = self.new.output(f"quorumctl list table -o raw --bootstrap={address(node)}")
-                self.assertEqual(set(listed.encode().split()), last)
+        self.assertEqual(self.old.output("quorumctl get live held"), "value\n")
+        last = {value for _, value in self.table.records[-TABLE_KEYS:]}
+        for node in NODES:
+            listed = self.new.output(f"quorumctl list table -o raw --bootstrap={address(node)}")
+            self.assertEqual(set(listed.encode().split()), last)
 
     def check_old_programs_read_a_history(self):
         """The snapshot of such a topic ends far below the end of its log."""
         def write(values):
             lines = "".join(f"k={value:01000}\n" for value in values)
-            self.old.output("quorumctl append past -K= --batch=1", lines)
+            self.old.output("quorumctl append diary -K= --batch=1", lines)
 
         def watch(options=""):
-            command = f"quorumctl watch past -o json-text {options}"
+            command = f"quorumctl watch diary -o json-text {options}"
             return json_lines(self.old.run_until(command, "synced").stdout)
 
-        self.new.insist("quorumctl topic create past --keys --replicas=3 "
+        self.new.insist("quorumctl topic create diary --keys --replicas=3 "
                         "--config=history.ms=1d,history.bytes=64KiB,segment.bytes=4096")
         for first in range(0, 100, 10):
             write(range(first, first + 10))
         token = watch()[-1]["resumeToken"]
         write(range(100, 130))
         wait_until("a compaction", lambda: "image fold" in self.old.output(
-            "quorumctl quorum describe past:0"), pause=0.2)
+            "quorumctl quorum describe diary:0"), pause=0.2)
         self.assertEqual([int(row["valueText"]) for row in watch(f"--resume-token={token}")[:-1]],
                          list(range(100, 130)))
-        tailed = self.old.output("quorumctl tail past --until-end --linearizable -o raw")
+        tailed = self.old.output("quorumctl tail diary --until-end --linearizable -o raw")
         self.assertEqual([int(value) for value in tailed.split()[-50:]], list(range(80, 130)))
-        self.old.output("quorumctl backup past --to=past")
-        self.new.output("quorumctl restore past --from=past --as=past-copy")
-        self.assertEqual(int(self.old.output("quorumctl get past-copy k")), 129)
-        self.assertIn("history.ms", self.old.output("quorumctl topic describe past-copy"))
+        self.old.output("quorumctl backup diary --to=diary")
+        self.new.output("quorumctl restore diary --from=diary --as=diary-copy")
+        self.assertEqual(int(self.old.output("quorumctl get diary-copy k")), 129)
+        self.assertIn("history.ms", self.old.output("quorumctl topic describe diary-copy"))
 
     def check_records(self):
         from quorum.v1 import log_pb2
@@ -384,117 +357,101 @@ class UpgradeTest(unittest.TestCase):
                 stored = [record for message in messages for record in records_of(message)]
                 self.assertEqual(stored, written, f"node {node}")
         for topic, step in self.topics.items():
-            for partition in range(2 if self.grows else 1):
+            for partition in range(2):
                 command = f"quorumctl read {topic}:{partition} --linearizable -o raw"
                 self.assertEqual(self.new.output(command), step + "\n")
-        if self.rolls:
-            values = self.new.output("quorumctl table table:0 -o raw").encode().split()
-            last = [value for _, value in self.table.records[-TABLE_KEYS:]]
-            self.assertEqual(sorted(set(values) & set(last)), last)
+        values = self.new.output("quorumctl table table:0 -o raw").encode().split()
+        last = [value for _, value in self.table.records[-TABLE_KEYS:]]
+        self.assertEqual(sorted(set(values) & set(last)), last)
 
     def last_large_value(self):
         return next(value for _, value in self.writers[0].records[::-1]
                     if len(value) == LARGE_BYTES)
 
-    def check_nothing_is_compressed(self):
-        """The old programs would take a compressed batch for corruption."""
+    def await_form(self, programs):
+        """All nodes run these programs, and each stores what the leader's flag asks for."""
+        form = COMPRESSED if set(COMPRESSING) <= set(programs.serve_flags) else PLAIN
         for node in NODES:
-            directory = self.new.folder / f"node{node}"
-            self.assertEqual(await_forms(directory, self.last_large_value()), [PLAIN])
-            self.assertFalse([path for path in files_of(directory)
-                              if any(frames_in(content_of(path)))])
+            wait_until(f"node {node} stores batches as {form}", lambda node=node: await_forms(
+                self.new.folder / f"node{node}", self.last_large_value()) == [form])
 
-    def await_compression(self):
-        """A leader learns of the new level a moment after `cluster upgrade` returns."""
-        for node in NODES:
-            wait_until(f"node {node} stores compressed batches", lambda node=node: await_forms(
-                self.new.folder / f"node{node}", self.last_large_value()) == [COMPRESSED])
+    def start_old_nodes(self):
+        self.cluster.found(self.old)
 
     def roll_forward_back_and_forward(self):
-        def check_level_seven(all_new=False):
-            if self.level_seven:
-                self.level_seven.check_is_refused(all_new)
-
-        level = self.level()
-        check_level_seven()
+        level = max(self.level(), LEVEL_MIN)
         self.roll(self.new, "forward", NODES[:1])
-        self.check_keys_are_refused(all_new=False)
-        check_level_seven()
+        wait_until(f"format level {level}", lambda: self.level() == level, pause=0.1)
         self.replace_disk(self.old, 3)
         self.roll(self.new, "forward", NODES[1:])
-        check_level_seven(all_new=True)
+        self.await_form(self.new)
         self.roll(self.old, "back", NODES[:1])
-        check_level_seven()
         self.replace_disk(self.new, 3)
         self.roll(self.old, "back", NODES[1:], killed=2)
+        self.await_form(self.old)
         self.roll(self.new, "forward again", NODES[::-1], killed=1)
-        self.assertEqual(self.level(), level, "only cluster upgrade raises the level")
-        self.check_keys_are_refused(all_new=True)
+        self.assertEqual(self.level(), level, "only cluster upgrade ends the way back")
+
+    def stop_load(self):
+        for client in self.clients:
+            if not isinstance(client, Reader):
+                client.stop()
+                client.await_count(1)
+        self.check_records()
+        # A Tail of grpcio can hang beyond its deadline once all nodes have stopped.
+        for reader in self.readers:
+            reader.stop()
 
     def test_no_acknowledged_record_is_lost(self):
-        if self.old.has_history and not self.old.has_prefixes:
-            self.level_seven = LevelSeven(self, self.old, self.new)
         if ROUND_TRIP_MS:
             self.enterContext(self.cluster.delayed_links(ROUND_TRIP_MS))
         with self.cluster:
-            self.cluster.found(self.old)
+            self.start_old_nodes()
             self.start_load()
             self.work("old programs")
-            if self.rolls:
-                level = self.level()
-                self.roll_forward_back_and_forward()
-            else:
-                level = None
-                self.cluster.kill([1])
-                self.cluster.stop([2, 3])
-                self.cluster.start(self.new)
-                self.work("all nodes forward")
-            if not self.old.has_prefixes:
-                self.check_nothing_is_compressed()
+            first = self.level()
+            self.roll_forward_back_and_forward()
+            rolled = self.level()
             self.new.insist("quorumctl cluster upgrade")
             self.work("cluster upgrade")
-            self.await_compression()
-            if not self.putters:
-                self.start_keys(self.new)
-            if self.level_seven:
-                self.level_seven.store()
-                self.level_seven.check_old_quorumctl()
-                self.level_seven.check_is_stored()
             self.roll(self.new, "restarted", NODES[:1], killed=1)
-            for client in self.clients:
-                if not isinstance(client, Reader):
-                    client.stop()
-                    client.await_count(1)
-            self.check_records()
-            # A Tail of grpcio can hang beyond its deadline once all nodes have stopped.
-            for reader in self.readers:
-                reader.stop()
+            self.stop_load()
             self.check_keys()
-            if self.putters:
-                self.check_puts()
-                self.check_old_programs_read_a_history()
-            highest = {node["formatLevelMax"] for node in self.describe()["nodes"]}
-            self.assertEqual({self.level()}, highest)
-            raised = self.level() != level
-            print(f"\n  format level {level or 0} to {self.level()}", end="")
+            self.check_puts()
+            self.check_old_programs_read_a_history()
+            last = self.level()
+            self.assertEqual({node["formatLevelMax"] for node in self.describe()["nodes"]}, {last})
+            print(f"\n  format level {first} to {last}", end="")
             self.cluster.stop()
-            if self.level_seven:
-                self.cluster.start(self.new)
-                self.level_seven.check_is_stored()
-                self.cluster.stop()
-            if not raised:
+            if last == rolled:
                 self.cluster.start(self.old)
                 self.check_records()
                 self.check_keys()
                 self.cluster.stop()
-        if raised:
-            refused = self.old.run(shlex.join(["quorumd", *self.cluster.serve_words(1)]))
-            self.assertEqual(refused.returncode, 4, "the old program refuses the new level")
-            if self.level_seven:
-                self.assertRegex(refused.stderr, "has format level 7.*Start a newer version")
+            else:
+                refused = self.old.run(shlex.join(["quorumd", *self.cluster.serve_words(1)]))
+                self.assertEqual(refused.returncode, 4, "the old program refuses the new level")
         for node in NODES:
             self.new.output(f"quorumd verify --data-dir=node{node}")
         print()
+
+
+class LevelSixTest(UpgradeTest):
+    """The old programs run on the recorded directories of a cluster that was never upgraded."""
+
+    def start_old_nodes(self):
+        self.recorded = LEVEL_SIX.read("stopped")["answers"]
+        LEVEL_SIX.unpack("stopped", self.old.folder)
+        self.cluster.start(self.old)
+        self.assertEqual(self.level(), 6)
+
+    def check_records(self):
+        super().check_records()
+        for command, recorded in self.recorded.items():
+            if " tail " in command:
+                found = json_lines(self.new.insist(command + " --linearizable"))
+                found = [line for line in found if "reset" not in line]
+                self.assertEqual(part_of(found, recorded), recorded, command)
 
 
 class SecuredUpgradeTest(UpgradeTest):
@@ -502,8 +459,6 @@ class SecuredUpgradeTest(UpgradeTest):
 
     def setUp(self):
         super().setUp()
-        if not self.old.has_lead:
-            self.skipTest("the old programs have no TLS")
         SecuredCluster.issue_certificates(self.old, "app")
         self.old, self.new = map(SecuredCluster.as_admin, (self.old, self.new))
         self.cluster = SecuredCluster(self.old.folder)

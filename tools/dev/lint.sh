@@ -70,11 +70,11 @@ buf_lint() {
   "${tools}/node_modules/.bin/buf" lint
 }
 
-# Compares the schemas with those in a release's source.tar.gz, by the rules of today's buf.yaml.
+# Compares the schemas with those of the newest release, by the rules of today's buf.yaml.
 buf_breaking() {
   local released status=0
   released="$(mktemp -d)"
-  tar -xzf "$1" -C "${released}" buf.yaml proto &&
+  tar -xzf "tests/releases/${NEWEST_RELEASE}/source.tar.gz" -C "${released}" buf.yaml proto &&
     "${tools}/node_modules/.bin/buf" breaking --against "${released}" || status=$?
   rm -rf "${released}"
   return "${status}"
@@ -117,9 +117,7 @@ check_all_files() {
   check "buildifier" buildifier
   check "buf format" buf_format
   check "buf lint" buf_lint
-  for sources in tests/releases/*/source.tar.gz; do
-    check "buf breaking, against $(basename "${sources%/*}")" buf_breaking "${sources}"
-  done
+  check "buf breaking, against ${NEWEST_RELEASE}" buf_breaking
   check "shellcheck" shell_check
   check "actionlint" actionlint
 }

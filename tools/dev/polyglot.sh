@@ -24,7 +24,7 @@ fi
 
 use python
 (($# > 0)) ||
-  exec python3 -B tools/dev/stages.py python-client java-client java-package polyglot counter
+  exec python3 -B tools/dev/stages.py python-client java-client java-package polyglot
 install_packages haproxy iproute2
 use_bazel
 use go python

@@ -22,4 +22,11 @@ else
   programs="${QUORUM_RELEASES}/${commit}"
 fi
 require_programs "${programs}"
-exec tests/releases/run.sh record.py "${commit:0:7}" "${programs}/quorumd" "${programs}/quorumctl"
+
+# The recorder builds a Go example of the commit, in a namespace without a network.
+sources="$(mktemp -d)"
+trap 'rm -rf "${sources}"' EXIT
+git -c safe.directory="*" archive "${commit}" client/go client/examples/go | tar -x -C "${sources}"
+go -C "${sources}/client/examples/go" mod download
+
+tests/releases/run.sh record.py "${commit:0:7}" "${programs}/quorumd" "${programs}/quorumctl"

@@ -16,21 +16,13 @@ require_programs() {
   [[ -x "$1/quorumd" && -x "$1/quorumctl" ]] || die "$1 does not have quorumd and quorumctl"
 }
 
-# Unpacks the tarball that a commit's ./dev release makes. A plain build of 0.2.0 has the RocksDB of
-# Debian 12, which refuses the files of today's. Its release needs root.
+# Unpacks the tarball that a commit's ./dev release makes.
 build_release() {
   ./dev release && mkdir -p programs &&
     tar -xf dist/quorum-*-linux-*.tar.gz -C programs --strip-components=1 &&
     ln -sf bin/quorumd bin/quorumctl programs/
   [[ -x programs/quorumd ]] || return 1
   [[ ! -e bazel-out ]] || ./dev bazel clean --expunge
-}
-
-# For commits without ./dev release, which build with Debian's packages.
-build_plain() {
-  ./dev build //service/server:quorumd //client/quorumctl &&
-    install -D -t programs bazel-bin/service/server/quorumd bazel-bin/client/quorumctl/quorumctl &&
-    bazel clean --expunge --ui_event_filters=-info
 }
 
 # build_commit HASH: builds quorumd and quorumctl of a commit into ${QUORUM_RELEASES}/HASH, unless
@@ -51,10 +43,7 @@ build_commit() {
     # That commit's own script knows the tools that it needs. Bazel's server must not keep the lock,
     # so it does not get the descriptor.
     export PATH="${QUORUM_SYSTEM_PATH}"
-    # The verbs of 0.2.0 and earlier are in .ci/dev.
-    build=build_plain
-    [[ ! -x tools/dev/release.sh && ! -x .ci/dev/release.sh ]] || build=build_release
-    "${build}" 9>&- >&2 || die "the build of $1 failed (above)"
+    build_release 9>&- >&2 || die "the build of $1 failed (above)"
     mv programs "${folder}"
   ) 9>"${folder}.lock"
   rm -rf "${folder}.source" "${folder}.lock"

@@ -10,21 +10,19 @@ source "${QUORUM_ROOT}/tools/dev/release.bash"
 usage() {
   cat <<'TEXT'
 usage: ./dev upgrade-test (COMMIT | --old=DIR) [--new=DIR] [--rtt-ms=MS] [--new-flag=FLAG...]
-       ./dev upgrade-test (COMMIT | --old=DIR) [--new=DIR] (--secure | --keys)
+       ./dev upgrade-test (COMMIT | --old=DIR) [--new=DIR] --secure
 
 Rolls a loaded cluster from the programs of COMMIT to those of this tree, back, forward again, and
-through quorumctl cluster upgrade. Then checks every acknowledged record on every node. From
-format level 0 the upgrade stops all nodes, and there is no rollback. If COMMIT has TLS, a second
-cluster then takes the same way with mTLS and ACLs, also with --rtt-ms.
+through quorumctl cluster upgrade. Then checks every acknowledged record on every node. A second
+cluster takes the same way with mTLS and ACLs, and a third begins with data of format level 6.
 
-COMMIT is built once, into ~/.cache/quorum-programs, with its own ./dev release if it has one. Up to
-0.2.0 that needs root and Debian.
+COMMIT is the newest release, or a later commit. Its own ./dev release builds it once, into
+~/.cache/quorum-programs.
 
   --old=DIR    take quorumd and quorumctl from DIR instead of building COMMIT
   --new=DIR    take them from DIR instead of building this tree
   --rtt-ms=MS  put this round-trip time between the nodes, and between clients and nodes: 1 to 199
   --secure     move the cluster to mTLS and ACLs instead: three steps, back, and all four
-  --keys       check conditions on keys in a cluster of both versions instead
   --new-flag=FLAG
                start only the nodes of the new programs with this flag of quorumd; may be repeated
 TEXT
@@ -43,7 +41,6 @@ for argument in "$@"; do
     --rtt-ms=[1-9] | --rtt-ms=[1-9][0-9] | --rtt-ms=1[0-9][0-9]) round_trip=("${argument#*=}") ;;
     --new-flag=--?*) new_flags+=("${argument#*=}") ;;
     --secure) script=securing_test.py ;;
-    --keys) script=mixed_keys_test.py ;;
     -h | --help)
       usage
       exit 0

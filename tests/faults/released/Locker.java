@@ -8,7 +8,7 @@ import java.io.IOException;
 import java.io.InputStreamReader;
 import java.time.Duration;
 
-/** Obeys the commands `lock` and `unlock` of the role `kv`, with the API of 0.6.0. */
+/** Obeys the commands `lock` and `unlock` of the role `kv`, with the released library. */
 final class Locker {
   private Locker() {}
 

@@ -1,4 +1,4 @@
-// Obeys the commands `lock` and `unlock` of the role `kv`, with the API of 0.6.0.
+// Obeys the commands `lock` and `unlock` of the role `kv`, with the released library.
 package main
 
 import (

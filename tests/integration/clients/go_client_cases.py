@@ -101,18 +101,6 @@ class Cases(unittest.TestCase):
             finally:
                 process.kill()
 
-    def test_go_programs_that_worked_with_a_release_do_so_with_its_module(self) -> None:
-        """`go test` runs the same files with today's module."""
-        for commit, test in (("55b0722", "released_test.go"), ("2010ff4", "released_keys_test.go")):
-            archive = f"{ROOT}/tests/releases/{commit}/source.tar.gz"
-            run(f"mkdir {commit}; tar -C {commit} -xzf {archive} client/go", self.folder)
-            module = self.folder / commit / "client/go"
-            # Today's libraries are compiled already.
-            for name in (test, "go.mod", "go.sum"):
-                shutil.copy(SOURCE / name, module)
-            self.assertIn("--- PASS: TestReleased",
-                          run(f"go test -v {test}", module, QUORUMD=self.quorumd))
-
     def check_log(self, cluster: LocalCluster, topic: str, partitions: int, records: int) -> None:
         """Reads the log without the Go client. Each partition must have a record."""
         from quorum.v1 import log_pb2, log_pb2_grpc

@@ -35,7 +35,7 @@ sys.path.append(os.path.join(generated_stubs.ROOT, "tests", "releases"))
 
 import example_members  # noqa: E402
 import suite  # noqa: E402
-from release import all_releases  # noqa: E402
+from release import newest_release  # noqa: E402
 
 QUORUMD, GRPCURL, BUF, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:5])
 ROOT = generated_stubs.ROOT
@@ -286,42 +286,18 @@ class SecuredTest(unittest.TestCase):
 
 
 class ReleasedExamplesTest(unittest.TestCase):
-    """Builds the controllers of each release of tests/releases, by the commands of that release.
-    Java and Node.js use the schemas of the first release with that example, and Go uses today's
-    module. The tests in that folder run the examples in C++ and Python, and those of packages."""
+    """Builds the controllers of the newest release in Java and Node.js, by its commands and with
+    its schemas. The tests in tests/releases run its other examples."""
 
-    def run_controllers(self, language, folder):
-        releases = [release for release in all_releases()
-                    if release.introduces(f"client/examples/{folder}")
-                    and not (language == "Go" and release.has_packages)]
-        self.assertTrue(releases)
-        for release in releases:
-            root = self.enterContext(tempfile.TemporaryDirectory())
-            release.unpack("source", root)
-            if language == "Go":
-                # Go would compile a copy of the module again.
-                run(f"go mod edit -replace={go_client_cases.MODULE}={go_client_cases.SOURCE}",
-                    f"{root}/client/examples/go")
-            steps, program = commands(language, root)
-            for command in steps:
-                # Today's Go module may need newer packages than the old go.mod names.
-                run(command, root, GOFLAGS="-buildvcs=false -mod=mod")
-            words = ["env", f"--chdir={root}", *program]
-            self.run_scenario(f"{folder}-{release.name}", words)
-
-    def run_scenario(self, name, words):
-        """The Java example of 13b958d ends if it writes a call just as its node is killed, with
-        any server. Only that error gets another attempt."""
-        for left in reversed(range(3)):
-            CLUSTER.start()
-            topic = f"{name}-{left}"
-            CLUSTER.create_topic(topic)
-            try:
-                ControllerScenario(self, CLUSTER, topic, words).run()
-                return
-            except AssertionError as error:
-                if left == 0 or "UNKNOWN: channel closed" not in str(error):
-                    raise
+    def run_controller(self, language, topic):
+        root = self.enterContext(tempfile.TemporaryDirectory())
+        newest_release().unpack("source", root)
+        steps, program = commands(language, root)
+        for command in steps:
+            run(command, root)
+        CLUSTER.start()
+        CLUSTER.create_topic(topic)
+        ControllerScenario(self, CLUSTER, topic, ["env", f"--chdir={root}", *program]).run()
 
     def run_script(self, name):
         words = ["tests/releases/run.sh", name, QUORUMD, QUORUMCTL, client_python()]
@@ -333,14 +309,11 @@ class ReleasedExamplesTest(unittest.TestCase):
     def test_programs(self):
         self.run_script("programs_test.py")
 
-    def test_go(self):
-        self.run_controllers("Go", "go")
-
     def test_java(self):
-        self.run_controllers("Java", "java")
+        self.run_controller("Java", "released-java")
 
     def test_node(self):
-        self.run_controllers("Node.js", "node")
+        self.run_controller("Node.js", "released-node")
 
 
 class StubHelpersTest(stub_helper_cases.Cases):

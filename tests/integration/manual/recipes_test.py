@@ -2,7 +2,7 @@
 
 usage: recipes_test.py QUORUMD QUORUMCTL
 
-operations_test.py runs the pages without a failure, and counter_test.py has the counter.
+operations_test.py runs the pages without a failure.
 """
 
 import base64
@@ -17,7 +17,6 @@ from pathlib import Path
 
 import case_report
 import operations_document
-from generated_stubs import ROOT
 
 QUORUMD, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:3])
 SECTIONS = operations_document.sections()
@@ -44,10 +43,6 @@ quorumctl() {{
 }}
 """
 
-# Users have copied these two from the manual of 0.5.0.
-CAS = Path(ROOT, "tests/releases/recipes/compare_and_set.txt").read_text()
-CREATE = Path(ROOT, "tests/releases/recipes/create.txt").read_text()
-CREATE_FUNCTION = CREATE[:CREATE.index("\n}\n") + 3]
 UPLOAD = SECTIONS["Replace old records with a snapshot of your own"][1].commands
 EXPORT = SECTIONS["Export records"][0].commands
 KCAT, RPK = (block.commands for block in SECTIONS["Import from Kafka or Redpanda"])
@@ -97,34 +92,6 @@ class RecipesTest(unittest.TestCase):
         self.assertCountEqual(set(self.noted("steps")), steps)
         self.assertTrue(self.noted("writes"))
         return printed
-
-    def compacted(self, topic):
-        self.must(f"quorumctl topic create {topic} --config=cleanup.policy=compact\n"
-                  f"quorumctl append {topic} --key=shard-2 node-a")
-
-    def test_compare_and_set(self):
-        self.compacted("swapped")
-        self.assertIn("exit code 5", self.check(CAS.replace("owners", "swapped"), ["get", "jq"]))
-        self.assertEqual(self.must("quorumctl get swapped shard-2"), "node-b\n")
-
-    def test_create_if_absent(self):
-        self.compacted("created")
-        self.assertIn("exit code 5", self.check(CREATE.replace("owners", "created"), ["get", "jq"]))
-        self.assertEqual(self.must("quorumctl get created shard-3"), "node-a\n")
-
-    def test_one_of_several_rivals_creates_each_key(self):
-        self.compacted("raced")
-        codes = self.must(CREATE_FUNCTION + """
-            for key in a b; do for rival in -1 -2 -3; do
-              { create raced $key $rival >&2 && code=0 || code=$?; echo $key $code $rival; } &
-            done; done
-            wait""")
-        for key in "ab":
-            self.assertCountEqual(re.findall(rf"{key} (\d+)", codes), "055")
-            self.assertIn(f"{key} 0 " + self.must(f"quorumctl get raced {key}"), codes)
-
-    def test_create_tells_a_missing_topic_from_a_missing_key(self):
-        self.assertEqual(self.bash(CREATE_FUNCTION + "create nowhere k v").returncode, 3)
 
     def test_snapshot_upload(self):
         self.must(SECTIONS["Replace old records with a snapshot of your own"][0].commands)

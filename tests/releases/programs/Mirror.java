@@ -4,7 +4,7 @@ import io.quorum.client.Tail;
 import io.quorum.client.TailEvent;
 import java.time.Duration;
 
-/** A program of 0.7.0, which never changes. It does the same as mirror.py. */
+/** A user's program. It does the same as mirror.py. */
 final class Mirror {
   private int savedRows;
   private Start savedStart = Start.earliest();

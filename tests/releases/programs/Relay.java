@@ -4,7 +4,7 @@ import io.quorum.client.Tail;
 import io.quorum.client.TailEvent;
 import java.time.Duration;
 
-/** A pipeline of 0.8.0, which never changes. It does the same as relay.py. */
+/** A user's pipeline. It does the same as relay.py. */
 final class Relay {
   public static void main(String[] args) throws InterruptedException {
     try (var client = QuorumClient.builder(args[0]).connect()) {

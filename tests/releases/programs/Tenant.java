@@ -7,7 +7,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.function.Supplier;
 
-/** A program of 0.6.0, which never changes. It does the same as tenant.py. */
+/** A user's program. It does the same as tenant.py. */
 final class Tenant {
   private static void print(String call, Collection<KV.Entry> entries) {
     List<String> values = entries.stream().map(entry -> entry.value().toStringUtf8()).toList();

@@ -1,5 +1,5 @@
-"""A program of 0.7.0, which never changes. It copies `orders` up to the record `end`, and crashes
-once. It collects a snapshot aside, and saves its copy whenever the tail has a position."""
+"""A user's program. It copies `orders` up to the record `end`, and crashes once. It collects a
+snapshot aside, and saves its copy whenever the tail has a position."""
 
 import sys
 

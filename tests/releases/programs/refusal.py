@@ -1,4 +1,4 @@
-"""A program of 0.7.0, which never changes. It takes the refusal of a send from its future."""
+"""A user's program. It takes the refusal of a send from its future."""
 
 import sys
 import time

@@ -1,6 +1,5 @@
-"""A pipeline of 0.8.0, which never changes. It prints the first word of each record of `orders`
-before `end`. After every 1,000 records it crashes, and resumes at the position that it has saved.
-"""
+"""A user's pipeline. It prints the first word of each record of `orders` before `end`. After
+every 1,000 records it crashes, and resumes at the position that it has saved."""
 
 import itertools
 import sys

@@ -1,4 +1,4 @@
-// A program of 0.6.0, which never changes. It does the same as tenant.py.
+// A user's program. It does the same as tenant.py.
 package main
 
 import (

@@ -1,5 +1,5 @@
-"""A program of 0.6.0, which never changes. It uses KV on the topic `live`, and a producer and gets
-on the topic `plain`. It prints what it reads, and each refusal."""
+"""A user's program. It uses KV on the topic `live`, and a producer and gets on the topic `plain`.
+It prints what it reads, and each refusal."""
 
 import sys
 from collections.abc import Callable

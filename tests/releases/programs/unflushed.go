@@ -1,4 +1,4 @@
-// A program of 0.8.0, which never changes. It sends records, and closes only its client.
+// A user's program. It sends records, and closes only its client.
 package main
 
 import (
