@@ -79,7 +79,7 @@ public final class Keys {
     }
   }
 
-  /** A node older than 0.6.0 ignores `binary`, and uses the text fields for all valid UTF-8. */
+  /** This also works without `binary`, when a node uses the text fields for all valid UTF-8. */
   private void apply(KeyEntry entry) {
     ByteString key = entry.hasKey() ? entry.getKeyBytes() : entry.getBinaryKey();
     if (entry.getDeleted()) {

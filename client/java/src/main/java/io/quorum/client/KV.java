@@ -15,8 +15,7 @@ import java.util.SortedMap;
  *
  * <p>A false condition throws {@link ConflictException}. A write throws {@link
  * UnknownOutcomeException} if its time ends after it was sent. If a node is lost during the call,
- * that can also happen to a write with {@code ifAbsent} or {@code ifValue}, and to any write on
- * nodes older than 0.6.0.
+ * that can also happen to a write with {@code ifAbsent} or {@code ifValue}.
  *
  * <p>A client has at most 64 concurrent stamped writes in a topic, and further ones wait.
  */
@@ -104,8 +103,7 @@ public interface KV {
 
   /**
    * Waits for a lock, runs the function once in this thread, and then deletes the key. The topic
-   * needs {@code key.leases=true}. Waiters get the lock in the order of their calls, except with
-   * nodes older than 0.8.0, or within 0.5 s of their limit. The lock is not reentrant. A waiter
+   * needs {@code key.leases=true}. Waiters get the lock in the order of their calls, except within 0.5 s of their limit. The lock is not reentrant. A waiter
    * that has seen the lock taken outlasts any outage. An interrupt ends the wait, but not the
    * renewals, because the function may still be working.
    *

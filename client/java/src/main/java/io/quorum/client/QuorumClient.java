@@ -79,19 +79,13 @@ public interface QuorumClient extends AutoCloseable {
   }
 
   /** Returns the keys, watches and locks of a topic. This makes no call, and needs no closing. */
-  default KV kv(String topic) {
-    // The default keeps older implementations compiling.
-    throw new UnsupportedOperationException(getClass().getName() + " does not implement kv");
-  }
+  KV kv(String topic);
 
   /** Opens an idempotent producer for a topic that exists. */
   Producer producer(String topic);
 
   /** Opens a producer with options. */
-  default Producer producer(String topic, ProducerOptions options) {
-    // The default keeps older implementations compiling.
-    throw new UnsupportedOperationException(getClass().getName() + " has no options for producers");
-  }
+  Producer producer(String topic, ProducerOptions options);
 
   /** Follows the committed records of one partition. */
   Tail tail(String topic, int partition, Start start);
@@ -140,10 +134,7 @@ public interface QuorumClient extends AutoCloseable {
    *     key.partitioner}, and at least as many partitions as the input.
    * @throws RefusedException if a topic is missing or does not fit
    */
-  default Member consume(String topic, String group, ConsumeOptions options, BatchHandler handler) {
-    // The default keeps older implementations compiling.
-    throw new UnsupportedOperationException(getClass().getName() + " does not implement consume");
-  }
+  Member consume(String topic, String group, ConsumeOptions options, BatchHandler handler);
 
   /**
    * Returns the coordinator's present view of a group, such as {@link LeadOptions#DEFAULT_GROUP}.

@@ -42,17 +42,13 @@ public interface Shard extends Writer {
    * conflict. A conflict does not end the shard, even with {@code stopAtFailure}.
    *
    * @param old the result of {@code table().get(key)}, which is empty if the key is absent
-   * @param also further records with keys for the same batch, which have no condition
+   * @param also further records with keys for the same batch. The call waits while others write these keys, so they should belong to the owner.
    * @throws ConflictException if nothing was written; the table has the other value, so decide
    *     again
    * @throws UnknownOutcomeException if the update may still commit; the shard is then lost
    * @throws IllegalStateException if the member has the option {@code noTable}
    */
-  default Committed compareAndSet(
-      ByteString key, Optional<ByteString> old, ByteString value, NewRecord... also) {
-    // The default keeps older implementations compiling.
-    throw new UnsupportedOperationException(getClass().getName() + " has no compareAndSet");
-  }
+  Committed compareAndSet(ByteString key, Optional<ByteString> old, ByteString value, NewRecord... also);
 
   /** Compares and sets a key in UTF-8. */
   default Committed compareAndSet(
@@ -67,10 +63,7 @@ public interface Shard extends Writer {
   }
 
   /** Acts like {@link #compareAndSet}, with a tombstone for the key. */
-  default Committed compareAndDelete(ByteString key, Optional<ByteString> old, NewRecord... also) {
-    // The default keeps older implementations compiling.
-    throw new UnsupportedOperationException(getClass().getName() + " has no compareAndDelete");
-  }
+  Committed compareAndDelete(ByteString key, Optional<ByteString> old, NewRecord... also);
 
   /** Compares and deletes a key in UTF-8. */
   default Committed compareAndDelete(String key, Optional<ByteString> old, NewRecord... also) {
@@ -79,9 +72,7 @@ public interface Shard extends Writer {
 
   /**
    * Returns whether the shard lives and the member's lease holds. This reads the clock, so it is
-   * right even just after a garbage collection. Check it before each effect outside the log. It
-   * excludes a second owner only if {@code lead.grace.ms} equals {@code lead.timeout.ms}, so also
-   * pass the {@link #token()}.
+   * right even just after a garbage collection. Check it before each effect outside the log. It does not exclude a second owner after a later pause, or if {@code lead.grace.ms} is below {@code lead.timeout.ms}, so also pass the {@link #token()}.
    */
   boolean held();
 

@@ -1,5 +1,6 @@
 package io.quorum.client;
 
+import static com.google.protobuf.ByteString.copyFromUtf8;
 import static io.quorum.client.ScriptedKeys.failure;
 import static io.quorum.client.ScriptedKeys.start;
 import static io.quorum.client.ScriptedKeys.written;
@@ -70,7 +71,7 @@ class KeyCallsTest extends KeysFixture {
   }
 
   @Test
-  void oldNodeGetsPlainTxnOnlyAfterRefusals() throws Exception {
+  void unservedCommitBecomesPlainTxnOnlyAfterRefusals() throws Exception {
     var put = put();
     keys.commits.take().fail(Status.UNIMPLEMENTED);
     keys.txns.take().reply(written(5));
@@ -134,21 +135,22 @@ class KeyCallsTest extends KeysFixture {
   }
 
   @Test
-  void listFollowsPagesAndReadsEitherField() throws Exception {
+  void listFollowsPagesAndKeepsBytes() throws Exception {
     ByteString binary = ByteString.fromHex("ff00");
     var list = start(() -> kv.list(""));
     var first = ListResponse.newBuilder().setNextPageToken("a");
-    first.addEntriesBuilder().setKey("empty").setValue("");
-    first.addEntriesBuilder().setKey("text").setValue("d");
+    first.addEntriesBuilder().setBinaryKey(copyFromUtf8("empty"));
+    first.addEntriesBuilder().setBinaryKey(copyFromUtf8("text")).setBinaryValue(copyFromUtf8("d"));
     keys.lists.take().reply(first.build());
     keys.lists.take().reply(ListResponse.newBuilder().setNextPageToken("b").build());
     keys.lists.take().fail(Status.UNAVAILABLE);
     var asked = keys.lists.take();
     assertEquals("b", asked.request().getPageToken());
+    assertTrue(asked.request().getBinary());
     var last = KeyEntry.newBuilder().setBinaryKey(binary).setBinaryValue(binary);
     asked.reply(ListResponse.newBuilder().addEntries(last).build());
     assertEquals(
-        List.of(ByteString.EMPTY, ByteString.copyFromUtf8("d"), binary),
+        List.of(ByteString.EMPTY, copyFromUtf8("d"), binary),
         list.get().stream().map(KV.Entry::value).toList());
     assertEquals(binary, list.get().get(2).key());
   }

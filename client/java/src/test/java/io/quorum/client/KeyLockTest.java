@@ -1,5 +1,6 @@
 package io.quorum.client;
 
+import static com.google.protobuf.ByteString.copyFromUtf8;
 import static io.quorum.client.ScriptedKeys.failure;
 import static io.quorum.client.ScriptedKeys.start;
 import static io.quorum.client.ScriptedKeys.written;
@@ -165,7 +166,7 @@ class KeyLockTest extends KeysFixture {
     var attempt = expect("acquire");
     var conflict =
         ScriptedNode.status("CONDITION_FAILED", Map.of("outcome", "refused")).toBuilder();
-    conflict.addDetails(Any.pack(KeyEntry.newBuilder().setValue(value(attempt)).build()));
+    conflict.addDetails(Any.pack(KeyEntry.newBuilder().setBinaryValue(copyFromUtf8(value(attempt))).build()));
     attempt.answers().onError(StatusProto.toStatusException(conflict.build()));
     assertEquals(value(attempt), grant().value());
     leave.complete(true);

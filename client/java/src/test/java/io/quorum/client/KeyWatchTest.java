@@ -1,5 +1,6 @@
 package io.quorum.client;
 
+import static com.google.protobuf.ByteString.copyFromUtf8;
 import static io.quorum.client.ScriptedKeys.failure;
 import static io.quorum.client.ScriptedKeys.start;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -81,9 +82,9 @@ class KeyWatchTest extends KeysFixture {
       for (String word : text.split(" ", -1)) {
         String[] row = word.split("=", 2);
         if (row.length == 2) {
-          message.addEntriesBuilder().setKey(row[0]).setValue(row[1]);
+          message.addEntriesBuilder().setBinaryKey(copyFromUtf8(row[0])).setBinaryValue(copyFromUtf8(row[1]));
         } else if (word.startsWith("-")) {
-          message.addEntriesBuilder().setKey(word.substring(1)).setDeleted(true);
+          message.addEntriesBuilder().setBinaryKey(copyFromUtf8(word.substring(1))).setDeleted(true);
         }
       }
       stream.answers().onNext(message.build());

@@ -3,7 +3,6 @@ package io.quorum.client;
 import static io.quorum.client.ScriptedKeys.failure;
 import static io.quorum.client.ScriptedKeys.start;
 import static io.quorum.client.ScriptedKeys.written;
-import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -18,8 +17,6 @@ import io.quorum.v1.CommitResponse;
 import io.quorum.v1.Turn;
 import io.quorum.v1.TxnRequest;
 import io.quorum.v1.TxnResponse;
-import io.quorum.v1.WatchRequest;
-import io.quorum.v1.WatchResponse;
 import java.time.Duration;
 import java.util.concurrent.Future;
 import org.junit.jupiter.api.Test;
@@ -80,7 +77,7 @@ class LockQueueTest extends KeysFixture {
   }
 
   @Test
-  void olderNodeGetsAcquiresWithoutTurn() throws Exception {
+  void waiterWatchesKeyIfProxyDeniesQueue() throws Exception {
     var call = lock(LockOptions.builder());
     expect(Turn.TURN_YIELD).refuse("CONDITION_FAILED");
     keys.turns.take().fail(Status.UNIMPLEMENTED);
@@ -91,64 +88,6 @@ class LockQueueTest extends KeysFixture {
     finish(Turn.TURN_UNSPECIFIED, call);
     finish(Turn.TURN_UNSPECIFIED, lock(LockOptions.builder().noWait()));
     assertTrue(keys.turns.isEmpty());
-  }
-
-  @Test
-  void afterItsRoundClientRestsUntilKeyStaysAbsent() throws Exception {
-    var loop =
-        start(
-            () -> {
-              while (true) {
-                kv.lock("k", LockOptions.builder().ttl(Duration.ofMinutes(10)).build(), lock -> {});
-              }
-            });
-    expect(Turn.TURN_YIELD).refuse("CONDITION_FAILED");
-    keys.turns.take().fail(Status.UNIMPLEMENTED);
-    var acquire = expect(Turn.TURN_UNSPECIFIED);
-    // On a busy machine, a rest may end before its watch has answered. So there are three tries.
-    ScriptedKeys.Asked<WatchRequest, WatchResponse> rest = null;
-    for (int i = 0; i < 3 && acquire != null; i++) {
-      keys.watches.clear();
-      acquire.refuse("CONDITION_FAILED");
-      KeyWatchTest.send(keys.watches.take(), "reset synced");
-      expect(Turn.TURN_UNSPECIFIED).reply(written(5));
-      var release = keys.commits.take();
-      Thread.sleep(450);
-      release.reply(CommitResponse.getDefaultInstance());
-      rest = keys.watches.take();
-      KeyWatchTest.send(rest, "reset k=other synced");
-      acquire = keys.txns.poll(600, MILLISECONDS);
-    }
-    assertNull(acquire, "it has not rested");
-    long freedAt = System.nanoTime();
-    KeyWatchTest.send(requireNonNull(rest), "-k");
-    expect(Turn.TURN_UNSPECIFIED);
-    assertTrue(System.nanoTime() - freedAt > MILLISECONDS.toNanos(120), "it has left no gap");
-    loop.cancel(true);
-  }
-
-  @Test
-  void tightLoopWithoutConflictsFindsOutThatNodeHasNoQueue() throws Exception {
-    var loop =
-        start(
-            () -> {
-              while (true) {
-                kv.lock("k", LockOptions.builder().ttl(Duration.ofMinutes(10)).build(), lock -> {});
-              }
-            });
-    while (keys.turns.isEmpty()) {
-      var acquire = keys.txns.poll(10, MILLISECONDS);
-      if (acquire != null) {
-        Thread.sleep(50);
-        acquire.reply(written(5));
-        keys.commits.take().reply(CommitResponse.getDefaultInstance());
-      }
-    }
-    long askedAt = System.nanoTime();
-    keys.turns.take().fail(Status.UNIMPLEMENTED);
-    expect(Turn.TURN_UNSPECIFIED);
-    assertTrue(System.nanoTime() - askedAt > MILLISECONDS.toNanos(190), "it has not yielded");
-    loop.cancel(true);
   }
 
   @Test
@@ -181,13 +120,6 @@ class LockQueueTest extends KeysFixture {
     assertNull(keys.txns.poll(300, MILLISECONDS));
     assertFalse(second.isDone());
     first.cancel(true);
-    // On a slow machine, the line is old enough for the second waiter to begin with AwaitTurn.
-    while (keys.txns.isEmpty()) {
-      var wait = keys.turns.poll(10, MILLISECONDS);
-      if (wait != null) {
-        wait.reply(CALLED);
-      }
-    }
     keys.txns.take().refuse("ACCESS_DENIED");
     failure(RefusedException.class, second);
   }

@@ -280,9 +280,6 @@ class OutcomesTest {
     var limit = StatusProto.toStatusException(ScriptedNode.status("SCAN_LIMIT_EXCEEDED"));
     node.gets.take().answers().onError(limit);
     assertEquals("SCAN_LIMIT_EXCEEDED", failure(RefusedException.class, large).reason());
-    var old = supplyAsync(() -> client.get("t", "k"));
-    node.gets.take().answers().onError(Status.UNIMPLEMENTED.asException());
-    assertTrue(failure(RefusedException.class, old).toString().contains("needs nodes of 0.4.0"));
   }
 
   @Test
@@ -298,7 +295,7 @@ class OutcomesTest {
       failure(ConflictException.class, refused);
       var inDoubt = supplyAsync(() -> producer.compareAndSet(state, "v"));
       node.expect(batch).lose();
-      // An older node fences an epoch without a proof.
+      // A leader that has not committed its log yet fences an epoch without a proof.
       boolean fenced = reason.equals("FENCED_LEADER_EPOCH");
       node.expect(batch)
           .refuse(fenced ? ScriptedNode.status(reason, Map.of()) : ScriptedNode.status(reason));

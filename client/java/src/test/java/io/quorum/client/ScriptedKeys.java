@@ -1,5 +1,6 @@
 package io.quorum.client;
 
+import static com.google.protobuf.ByteString.copyFromUtf8;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
@@ -68,7 +69,7 @@ final class ScriptedKeys {
       new LinkedBlockingQueue<>();
 
   static TxnResponse written(long offset) {
-    var entry = KeyEntry.newBuilder().setKey("k").setLeaderEpoch(3).setOffset(offset);
+    var entry = KeyEntry.newBuilder().setBinaryKey(copyFromUtf8("k")).setLeaderEpoch(3).setOffset(offset);
     return TxnResponse.newBuilder().setTopicId(7).addEntries(entry).build();
   }
 

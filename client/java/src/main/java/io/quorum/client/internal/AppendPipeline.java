@@ -2,7 +2,6 @@ package io.quorum.client.internal;
 
 import static java.util.Objects.requireNonNull;
 
-import io.grpc.Status;
 import io.quorum.v1.AppendBatchRequest;
 import io.quorum.v1.AppendBatchResponse;
 import io.quorum.v1.LogServiceGrpc;
@@ -83,7 +82,6 @@ final class AppendPipeline {
   private boolean flushIsDue;
   // The last request had several batches, or ran beside another. A lone writer need not wait.
   private boolean concurrent;
-  private boolean nodeHasStreams = true;
 
   AppendPipeline(Connection connection) {
     this.connection = connection;
@@ -106,12 +104,8 @@ final class AppendPipeline {
   }
 
   void sendShared(Attempt attempt) {
-    if (nodeHasStreams) {
-      queue.add(attempt);
-      flushSoon();
-    } else {
-      sendAlone(attempt);
-    }
+    queue.add(attempt);
+    flushSoon();
   }
 
   /** Lets the tasks that wait in the loop add their batches first. */
@@ -270,13 +264,8 @@ final class AppendPipeline {
     @Override
     public void onEnd(@Nullable Failure status) {
       close();
-      Failure failure = Call.orEarlyEnd(status);
-      if (failure.code() == Status.Code.UNIMPLEMENTED) {
-        nodeHasStreams = false;
-        failure = Failure.notSent("the node is too old for AppendStream");
-      }
       if (!inFlight.isEmpty()) {
-        fail(land(), failure);
+        fail(land(), Call.orEarlyEnd(status));
       }
       flushSoon();
     }

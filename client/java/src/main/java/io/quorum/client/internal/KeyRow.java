@@ -16,11 +16,11 @@ record KeyRow(
     Token token,
     Optional<Duration> ttl)
     implements KV.Entry {
-  /** Reads either field, because nodes older than 0.6.0 ignore the flag {@code binary}. */
+  /** The request must have had the flag {@code binary}. */
   static KV.Entry of(KeyEntry entry) {
     return new KeyRow(
-        entry.hasBinaryKey() ? entry.getBinaryKey() : entry.getKeyBytes(),
-        entry.hasBinaryValue() ? entry.getBinaryValue() : entry.getValueBytes(),
+        entry.getBinaryKey(),
+        entry.getBinaryValue(),
         entry.getVersion(),
         entry.getPartition(),
         new Token(entry.getLeaderEpoch(), entry.getOffset()),

@@ -1,10 +1,8 @@
 package io.quorum.client.internal;
 
 import com.google.protobuf.ByteString;
-import io.grpc.Status;
 import io.quorum.client.GetOptions;
 import io.quorum.client.Position;
-import io.quorum.client.RefusedException;
 import io.quorum.v1.GetRequest;
 import io.quorum.v1.GetResponse;
 import io.quorum.v1.TextRecord;
@@ -31,15 +29,7 @@ final class Keys {
       // The number of partitions is valid only for this id.
       request.setTopicId(described.getTopicId());
     }
-    GetResponse answer;
-    try {
-      answer = Requests.get(cluster, request.build()).await(Math.max(1, deadline - Time.now()));
-    } catch (RefusedException e) {
-      String text = "get needs nodes of 0.4.0 or later; upgrade them, or use a table";
-      throw e.code() == Status.Code.UNIMPLEMENTED
-          ? Failure.local(e.code(), "", text).toRefusal()
-          : e;
-    }
+    GetResponse answer = Requests.get(cluster, request.build()).await(Math.max(1, deadline - Time.now()));
     var position =
         new Position(answer.getNextOffset(), answer.getLeaderEpoch(), answer.getTopicId());
     Optional<ByteString> value =

@@ -12,17 +12,12 @@ import io.quorum.v1.TurnServiceGrpc;
 import io.quorum.v1.WatchRequest;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
-import java.util.HashSet;
 import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
 
 /**
  * Decides when one call tries to acquire a lock. The leader's queue gives the order; see
  * turn.proto. Without one, the call watches the key. No rule here affects exclusion.
- *
- * <p>Without a queue, the last holder would win each race. So a client uses a lock for a round, and
- * then rests until the key stays absent, which shows that the others have had their rounds too
- * (docs/internals/clients.md, "Taking turns").
  */
 final class LockTurn implements AutoCloseable {
   // A call leaves the queue so long before its limit, so that it still gets a free lock.
@@ -33,15 +28,6 @@ final class LockTurn implements AutoCloseable {
   private static final long QUEUELESS_MS = 60_000;
   // Without a queue, all waiters see a deletion at once.
   private static final long JITTER_MS = 10;
-  // A round is cut short once the client has met another holder.
-  private static final long RACED_ROUND_MS = 400;
-  // The library of 0.7.0 notices a gap of 120 ms, and leaves one of 150 ms.
-  private static final long GAP_MS = 135;
-  // The last holder waits longer, so that a distant client comes first.
-  private static final long OWN_GAP_MS = 250;
-  // Other clients may leave no gap, so a rest also ends when it has reached both limits.
-  private static final long REST_MS_MAX = 10_000;
-  private static final int REST_HOLDERS_MAX = 16;
 
   private final TopicKeys keys;
   private final ByteString key;
@@ -52,10 +38,6 @@ final class LockTurn implements AutoCloseable {
   private final long hurryAt;
   private Turn turn = Turn.TURN_YIELD;
   private boolean isFront;
-  // Whether the call has met a holder without the queue.
-  private boolean raced;
-  // For how long the line outlives this call.
-  private long keptMs;
 
   LockTurn(TopicKeys keys, ByteString key, long giveUpAt) {
     this.keys = keys;
@@ -69,14 +51,8 @@ final class LockTurn implements AutoCloseable {
   /** Precedes the first attempt. Returns whether the call has waited for others. */
   boolean standBack() throws InterruptedException {
     boolean queues = line.front.availablePermits() == 0;
-    if (reachFront(hurryAt) && Time.now() > line.roundEnd) {
-      // A client that wins each race meets no conflict, so it must ask whether there is a queue.
-      if (!triesQueue()) {
-        rest();
-      }
-      line.roundEnd = Time.now() + LockLine.ROUND_MS;
-    }
-    return queues || raced;
+    var unused = reachFront(hurryAt);
+    return queues;
   }
 
   /** Returns how the next attempt treats the queue. */
@@ -91,42 +67,33 @@ final class LockTurn implements AutoCloseable {
 
   /** Follows a conflict. Returns false if the time to wait is over. */
   boolean awaitChance() throws InterruptedException {
-    raced |= isQueueless();
     boolean yielded = turn == Turn.TURN_YIELD;
     turn = Turn.TURN_TAKE;
     if (!isQueueless() && Time.now() < hurryAt) {
-      var unused = awaitCall(hurryAt);
+      awaitCall();
       return true;
     }
     // After an attempt that has yielded, the key may be absent.
     return yielded || (reachFront(giveUpAt) && awaitAbsence());
   }
 
-  void noteAcquired() {
-    keptMs = raced ? LockLine.ROUND_MS : OWN_GAP_MS;
-    if (raced && isFront) {
-      line.roundEnd = Math.min(line.roundEnd, Time.now() + RACED_ROUND_MS);
+  /** Lets the client's next waiter ask the cluster. */
+  void leaveFront() {
+    if (isFront) {
+      isFront = false;
+      line.front.release();
     }
-    leaveFront();
   }
 
   /** Follows the release. */
   @Override
   public void close() {
     leaveFront();
-    lines.exit(line, keptMs);
+    lines.exit(line);
   }
 
   private boolean isQueueless() {
     return Time.now() < lines.queuelessUntil;
-  }
-
-  /** Returns false if there is no queue. The wait is limited, because an outage must end it. */
-  private boolean triesQueue() {
-    if (!isQueueless() && awaitCall(Math.min(hurryAt, Time.now() + keys.timeoutMs()))) {
-      turn = Turn.TURN_TAKE;
-    }
-    return !isQueueless();
   }
 
   private boolean reachFront(long until) throws InterruptedException {
@@ -135,55 +102,21 @@ final class LockTurn implements AutoCloseable {
     return isFront && leftMs > 0;
   }
 
-  private void leaveFront() {
-    if (isFront) {
-      isFront = false;
-      line.front.release();
-    }
-  }
-
-  /** Returns false if the time passes before the leader calls, or the queue is unusable. */
-  private boolean awaitCall(long until) {
+  /** Waits until the leader calls, the queue proves unusable, or the call must hurry. */
+  private void awaitCall() {
     boolean called = false;
     try {
-      while (!called && Time.now() < until) {
-        called = new AwaitTurn(until).await(until + HURRY_MS / 2 - Time.now()).getCalled();
+      while (!called && Time.now() < hurryAt) {
+        called = new AwaitTurn().await(hurryAt + HURRY_MS / 2 - Time.now()).getCalled();
       }
     } catch (RefusedException e) {
       if (Thread.currentThread().isInterrupted()) {
         throw e;
-      } else if (Time.now() < until) {
+      } else if (Time.now() < hurryAt) {
         // A proxy may also deny the method. The next attempt tells whether the error matters.
         Log.write(Level.DEBUG, "locks do without a queue for a minute, after " + e.getMessage());
         lines.queuelessUntil = Time.now() + QUEUELESS_MS;
       }
-    }
-    return called;
-  }
-
-  /** The key counts as absent at first, so that a slow watch cannot delay a free lock. */
-  private void rest() throws InterruptedException {
-    long restBegan = Time.now();
-    long gapEnd = restBegan + OWN_GAP_MS;
-    var holders = new HashSet<ByteString>();
-    try (KV.Watch watch = keys.openWatch(WatchRequest.newBuilder().setBinaryKey(key))) {
-      while (true) {
-        var step = watch.poll(Duration.ofMillis(Math.min(gapEnd, hurryAt) - Time.now()));
-        boolean isLong = Time.now() - restBegan >= REST_MS_MAX;
-        if (step.isEmpty() || (isLong && holders.size() >= REST_HOLDERS_MAX) || triesQueue()) {
-          return;
-        }
-        KV.Entry held = step.get().rows().get(key);
-        if (held != null) {
-          holders.add(held.value());
-          raced = true;
-          gapEnd = Time.NEVER;
-        } else if (raced) {
-          gapEnd = Time.now() + GAP_MS;
-        }
-      }
-    } catch (RefusedException e) {
-      Log.write(Level.DEBUG, "the next attempt to lock tells if this lasts: " + e.getMessage());
     }
   }
 
@@ -203,16 +136,13 @@ final class LockTurn implements AutoCloseable {
   }
 
   private final class AwaitTurn extends UnaryCall<AwaitTurnRequest, AwaitTurnResponse> {
-    private final long until;
-
-    AwaitTurn(long until) {
+    AwaitTurn() {
       super(keys.client().cluster, TurnServiceGrpc.getAwaitTurnMethod(), WAIT_MS_MAX + ANSWER_MS);
-      this.until = until;
     }
 
     @Override
     long dueMs() {
-      return Math.max(1, Math.min(WAIT_MS_MAX, until - Time.now()));
+      return Math.max(1, Math.min(WAIT_MS_MAX, hurryAt - Time.now()));
     }
 
     @Override

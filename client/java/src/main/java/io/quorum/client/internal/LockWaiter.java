@@ -34,7 +34,7 @@ final class LockWaiter {
   <E extends Exception> void run(KV.LockFunction<E> function) throws E {
     try (var turn = new LockTurn(keys, key, giveUpAt)) {
       KeyLock lock = acquire(turn);
-      turn.noteAcquired();
+      turn.leaveFront();
       lock.run(function);
     }
   }

@@ -87,7 +87,7 @@ class CursorTest {
     assertEquals("2", tail.request().getResumeToken().toStringUtf8());
     assertEquals(3, tail.request().getLastEpoch());
 
-    // The stream has moved to an older node.
+    // A message need not name the next offset.
     part = records(batch(5, 0, "b"), 0, 12);
     part.getRecordsBuilder().clearNextOffset();
     assertEquals(List.of("entry 5"), events(tail, part));
