@@ -33,6 +33,8 @@ QUORUMCTL = pathlib.Path(QUORUMD).parents[2] / "client/quorumctl/quorumctl"
 ROOT = pathlib.Path(generated_stubs.ROOT)
 PAGE = (ROOT / "docs/clients/java.md").read_text()
 PROTOBUF_4 = "4.36.2"
+# The exit codes of quorumctl seek.
+REFUSED, NOTHING_TO_MOVE = 5, 8
 PEM_FILES = ("ca.crt", "tls.crt", "tls.key")
 POM = """<project>
   <modelVersion>4.0.0</modelVersion>
@@ -205,7 +207,8 @@ class ConsumerExampleTest(Case):
         cluster = self.start_cluster()
         cluster.ctl("topic create in")
         # A compacted topic refuses a record without a key.
-        cluster.ctl("topic create out --config=cleanup.policy=compact --config=lead.timeout.ms=2m")
+        cluster.ctl("topic create out --config=cleanup.policy=compact --config=lead.timeout.ms=2m "
+                    "--config=lead.grace.ms=300")
 
         def results():
             lines = cluster.ctl("tail out:0 --from=earliest --until-end -o raw").splitlines()
@@ -245,15 +248,20 @@ class ConsumerTest(Case):
         words = ["bash", "-c", f"{function}; {error.split('run: ', 1)[1]}"]
         return subprocess.run(words, capture_output=True, check=False).returncode
 
-    def repair(self, topic, purpose, values, group=None):
-        """The command leads to these values, and changes nothing if it runs twice or late."""
+    def failure(self, topic, option, group=None):
+        """Returns the error of a run that handles nothing, and suggests this option of seek."""
         handled, error = self.consume(topic, group)
         self.assertEqual(handled, [])
-        self.assertIn(purpose + ", run: quorumctl put ", error)
+        self.assertRegex(error, f"run: quorumctl seek --group=[^ ]+ {option} -- {topic}:0$")
+        return error
+
+    def repair(self, topic, values, option="--repair", group=None):
+        """The command leads to these values, and changes nothing if it runs twice or late."""
+        error = self.failure(topic, option, group)
         self.assertEqual(self.paste(error), 0, error)
-        self.assertNotEqual(self.paste(error), 0, error)
+        self.assertEqual(self.paste(error), NOTHING_TO_MOVE, error)
         self.assertEqual(self.consume(topic, group), [values, ""])
-        self.assertNotEqual(self.paste(error), 0, error)
+        self.assertEqual(self.paste(error), NOTHING_TO_MOVE, error)
 
     def restore(self, topic):
         """Returns the new id."""
@@ -276,7 +284,7 @@ class ConsumerTest(Case):
             return log_pb2_grpc.LogServiceStub(channel).ListOffsets(log_pb2.ListOffsetsRequest(
                 topics=[{"topic": topic}]), timeout=WAIT_SECONDS).topics[0].partitions[0]
 
-    def test_advice_for_odd_names_and_values(self):
+    def test_advice_for_names_with_a_dash(self):
         self.open()
         self.cluster.create_topic("-in", partitions=2, replicas=1,
                                   config={"cleanup.policy": "compact", "history.ms": "86400000"})
@@ -288,12 +296,9 @@ class ConsumerTest(Case):
             if verb == "create":
                 self.assertEqual(self.consume("-in", group), [[], ""])
         self.assertEqual(self.paste("run: quorumctl append --key=k -- -in:0 bad good"), 0)
-        self.repair("-in", "to skip the record", ["good"], "-small")
-        for value in r"""'it'\''s $HOME `id` \'""", r"$'\xff\t\n\'a\\ run: '":
-            self.assertEqual(self.paste(f"run: quorumctl put -- -new:0 -in {value}"), 0)
-            error = self.consume("-in", "-new")[1]
-            self.assertEqual(self.paste(error), 0, error)
-            self.repair("-in", "to skip the record", ["good"], "-new")
+        self.repair("-in", ["good"], r"--skip=\d+ --topic-id=\d+", "-small")
+        self.assertEqual(self.paste("run: quorumctl put -- -new:0 -in seven"), 0)
+        self.assertEqual(self.paste(self.failure("-in", "--repair", "-new")), REFUSED)
 
     def test_advice_for_trimmed_and_restored_input(self):
         self.open()
@@ -304,7 +309,7 @@ class ConsumerTest(Case):
         self.ctl("append in:0 expired")
         self.trim_all("in")
         self.ctl("append in:0 b c")
-        self.repair("in", "to continue at the first retained record", ["b", "c"])
+        self.repair("in", ["b", "c"])
 
         self.ctl(f"backup in --to={self.folder}/backup")
         self.ctl("append in:0 lost")
@@ -312,16 +317,14 @@ class ConsumerTest(Case):
         ahead = json.loads(self.ctl("get in-group:0 in"))
         topic_id = self.restore("in")
         self.ctl("append in:0 d")
-        self.repair("in", 'over a restore"); otherwise, to start at the first retained record, '
-                    "which repeats every record", ["b", "c", "d"])
-        for position, purpose, values in (
-                (early, "to continue at the first retained record", ["b", "c", "d"]),
-                (ahead, "to continue at the restored end", ["d"])):
+        # A repair would repeat every record.
+        self.assertEqual(self.paste(self.failure("in", "--repair")), REFUSED)
+        for position, values in (early, ["b", "c", "d"]), (ahead, ["d"]):
             carried = json.dumps(position | {"topicId": topic_id}, separators=",:")
             self.ctl(f"put in-group:0 in {carried}")
-            self.repair("in", purpose, values)
+            self.repair("in", values)
 
-    def test_compaction_overtakes_old_group_and_new_one_starts_behind_it(self):
+    def test_snapshot_stops_old_and_new_group_until_the_repair(self):
         self.open()
         self.create("in", "--keys --config=history.ms=1d")
         self.ctl("put in k old")
@@ -333,11 +336,9 @@ class ConsumerTest(Case):
         self.ctl(f"put in-group:0 in {json.dumps(position, separators=',:')}")
         self.ctl("put in k new")
         self.ctl("delete in k")
-        self.repair("in", "to continue at the first retained record", ["new", "deleted"])
-        self.assertNotIn("a snapshot has replaced", self.driver.errors())
+        self.repair("in", ["new", "deleted"])
         self.ctl("topic create fresh --config=cleanup.policy=compact")
-        self.assertEqual(self.consume("in", "fresh"), [["new", "deleted"], ""])
-        self.wait(self.driver, "it logs", lambda: "a snapshot has replaced" in self.driver.errors())
+        self.repair("in", ["new", "deleted"], group="fresh")
 
     def warned(self, pattern):
         self.wait(self.driver, pattern, lambda: re.search(pattern, self.driver.errors()))
@@ -369,7 +370,7 @@ class ConsumerTest(Case):
         self.assertCountEqual(handled, {"0", "1", "2"} - {str(down)})
         self.assertIn(f"consume in:{down} in group group", error)
         self.warned(f"WARNING: the member of group is blocked on in:{down}: no leader")
-        self.warned("WARNING: the member of owned is blocked on owned:1: ")
+        self.warned("WARNING: the member of owned is blocked on owned:1: .* stays unowned")
         for node in self.cluster.healthy():
             self.cluster.kill(node)
         self.warned("WARNING: the member of idle-group is blocked on idle-group:0.*UNAVAILABLE")

@@ -1,6 +1,5 @@
 import com.google.gson.Gson;
 import com.google.protobuf.ByteString;
-import io.quorum.client.LeadOptions;
 import io.quorum.client.NewRecord;
 import io.quorum.client.Position;
 import io.quorum.client.QuorumClient;
@@ -31,25 +30,19 @@ public class Pipeline {
     }
     try (var client = QuorumClient.builder(args[0]).connect()) {
       Runtime.getRuntime().addShutdownHook(new Thread(client::close));
-      // Otherwise the next position would commit behind a refused result, which would be lost.
-      var options = LeadOptions.builder().stopAtFailure(true).build();
-      client.lead(args[2], options, shard -> copy(client, args[1], shard)).await();
+      client.lead(args[2], shard -> copy(client, args[1], shard)).await();
     }
   }
 
   static void copy(QuorumClient client, String input, Shard shard) throws InterruptedException {
     Optional<Position> stored =
         shard.table().get(POSITION_KEY).map(v -> JSON.fromJson(v.toStringUtf8(), Position.class));
-    boolean started = stored.isPresent();
     Start start = stored.map(Start::from).orElse(Start.earliest());
     try (Tail tail = client.tail(input, shard.partition(), start)) {
       while (!shard.ended()) {
         for (TailEvent event : tail.poll(Duration.ofMillis(200))) {
           if (event instanceof TailEvent.Entry entry) {
-            started = true;
             send(shard, entry, tail.position().orElseThrow());
-          } else if (event instanceof TailEvent.Reset reset && started) {
-            throw new IllegalStateException("records below " + reset.offset() + " are gone");
           }
         }
       }
@@ -64,7 +57,7 @@ public class Pipeline {
     if (value != null) {
       value = ByteString.copyFromUtf8(value.toStringUtf8().toUpperCase(Locale.ROOT));
     }
-    // One append: the log gets both records or neither.
+    // One append: the log gets both records or neither. If it fails, the shard ends.
     var result = new NewRecord(entry.key(), value, List.of(), null);
     var unused = shard.send(List.of(result, NewRecord.of(POSITION_KEY, JSON.toJson(position))));
   }

@@ -97,7 +97,8 @@ public final class ConsumeOptions {
 
     /**
      * Sets the start of each partition that has no stored position: {@link Start#earliest()}, which
-     * is the default, {@link Start#latest()} or a time.
+     * is the default, {@link Start#latest()} or a time. If a snapshot has replaced the earliest
+     * records, that start fails its partition, and a time starts behind the snapshot.
      */
     public Builder start(Start start) {
       if (!(requireNonNull(start, "start") instanceof Values.Edge

@@ -103,9 +103,10 @@ public interface KV {
 
   /**
    * Waits for a lock, runs the function once in this thread, and then deletes the key. The topic
-   * needs {@code key.leases=true}. Waiters get the lock in the order of their calls, except within 0.5 s of their limit. The lock is not reentrant. A waiter
-   * that has seen the lock taken outlasts any outage. An interrupt ends the wait, but not the
-   * renewals, because the function may still be working.
+   * needs {@code key.leases=true}. Waiters get the lock in the order of their calls, except within
+   * 0.5 s of their limit. The lock is not reentrant. A waiter that has seen the lock taken outlasts
+   * any outage. An interrupt ends the wait, but not the renewals, because the function may still be
+   * working.
    *
    * @throws E if the function throws it, and the lock was held to the end
    * @throws LockLostException if the lock was lost before the function ended

@@ -149,9 +149,8 @@ public final class LeadOptions {
     }
 
     /**
-     * Ends a shard at its first failed append, so that no later one commits behind it. A pipeline
-     * needs this if it sends its positions without waiting. The shard then restarts, as {@link
-     * #onError} describes.
+     * Ends a shard at the refusal of a blocking append too, as a failed {@link Writer#send} always
+     * does. The shard then restarts, as {@link #onError} describes.
      */
     public Builder stopAtFailure(boolean stopAtFailure) {
       this.stopAtFailure = stopAtFailure;

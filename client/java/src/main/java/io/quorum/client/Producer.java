@@ -58,8 +58,7 @@ public interface Producer extends AutoCloseable {
    *
    * @param also further records for the same batch in the state's partition; their keys must be
    *     unchanged since that read too. If the get has hashed its key, and one of these hashes to
-   *     another partition, the producer warns once. A topic with {@code key.partitioner} refuses
-   *     that.
+   *     another partition, the call is refused.
    * @throws ConflictException if nothing was written; get the key, and decide again
    * @throws UnknownOutcomeException if the update may still commit; deciding again could apply it
    *     twice

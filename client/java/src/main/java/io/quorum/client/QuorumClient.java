@@ -88,10 +88,20 @@ public interface QuorumClient extends AutoCloseable {
   Producer producer(String topic, ProducerOptions options);
 
   /** Follows the committed records of one partition. */
-  Tail tail(String topic, int partition, Start start);
+  default Tail tail(String topic, int partition, Start start) {
+    return tail(topic, partition, start, TailOptions.builder().build());
+  }
+
+  /** Follows one partition with options. */
+  Tail tail(String topic, int partition, Start start, TailOptions options);
 
   /** Follows any number of partitions over one stream. The set is empty at first. */
-  TailMany tailMany();
+  default TailMany tailMany() {
+    return tailMany(TailOptions.builder().build());
+  }
+
+  /** Follows any number of partitions with options. */
+  TailMany tailMany(TailOptions options);
 
   /** Loads the last value of each key of a partition, and keeps following the partition. */
   Table table(String topic, int partition);
@@ -125,8 +135,10 @@ public interface QuorumClient extends AutoCloseable {
    * <p>The client needs the role {@code read} on the topic, and {@code fence} and {@code read} on
    * the group.
    *
-   * <p>On a compacted input, the handler gets each change, and a deletion has no value. A partition
-   * without a position starts behind the snapshot. A position that compaction overtakes is gone.
+   * <p>On a compacted input, the handler gets each change, and a deletion has no value. A position
+   * that compaction overtakes is gone, and so is the start {@link Start#earliest()} if a snapshot
+   * has replaced records. The error then ends with the {@code quorumctl seek} that moves the
+   * position.
    *
    * @param topic the input, whose policy is not {@code snapshot}. With {@code compact}, it needs a
    *     {@code history.ms} above 0.
@@ -161,8 +173,9 @@ public interface QuorumClient extends AutoCloseable {
   }
 
   /**
-   * Closes all members, producers, tails, tables and watches, and then the connections. Locks are
-   * lost, and their keys expire.
+   * Closes all members, flushes and closes all producers, and then closes the tails, tables,
+   * watches and connections. An outage delays the flush by one timeout in all. Locks are lost, and
+   * their keys expire.
    *
    * @throws QuorumException as {@link Producer#close()} does, after all is closed
    */

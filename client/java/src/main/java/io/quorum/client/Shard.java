@@ -10,8 +10,9 @@ import java.util.Optional;
  *
  * <p>An append returns once the {@link #table()} shows its records. By default it waits as long as
  * the shard lives. If a sent append times out or is interrupted, the shard is lost, because the
- * function could otherwise decide twice. A lost shard refuses appends with {@link FencedException}.
- * A shard that a rebalance has revoked accepts them until the function returns.
+ * function could otherwise decide twice. Any failure of a {@link #send} loses it too, so that
+ * nothing commits behind a missing record. A lost shard refuses appends with {@link
+ * FencedException}. A shard that a rebalance has revoked accepts them until the function returns.
  */
 public interface Shard extends Writer {
   /** Returns the index of the partition. */
@@ -42,13 +43,15 @@ public interface Shard extends Writer {
    * conflict. A conflict does not end the shard, even with {@code stopAtFailure}.
    *
    * @param old the result of {@code table().get(key)}, which is empty if the key is absent
-   * @param also further records with keys for the same batch. The call waits while others write these keys, so they should belong to the owner.
+   * @param also further records with keys for the same batch. The call waits while others write
+   *     these keys, so they should belong to the owner.
    * @throws ConflictException if nothing was written; the table has the other value, so decide
    *     again
    * @throws UnknownOutcomeException if the update may still commit; the shard is then lost
    * @throws IllegalStateException if the member has the option {@code noTable}
    */
-  Committed compareAndSet(ByteString key, Optional<ByteString> old, ByteString value, NewRecord... also);
+  Committed compareAndSet(
+      ByteString key, Optional<ByteString> old, ByteString value, NewRecord... also);
 
   /** Compares and sets a key in UTF-8. */
   default Committed compareAndSet(
@@ -72,7 +75,9 @@ public interface Shard extends Writer {
 
   /**
    * Returns whether the shard lives and the member's lease holds. This reads the clock, so it is
-   * right even just after a garbage collection. Check it before each effect outside the log. It does not exclude a second owner after a later pause, or if {@code lead.grace.ms} is below {@code lead.timeout.ms}, so also pass the {@link #token()}.
+   * right even just after a garbage collection. Check it before each effect outside the log. It
+   * does not exclude a second owner after a later pause, or if {@code lead.grace.ms} is below
+   * {@code lead.timeout.ms}, so also pass the {@link #token()}.
    */
   boolean held();
 

@@ -25,8 +25,8 @@ public interface Start {
 
   /**
    * Resumes at the position of an earlier tail or a table. To carry a position over a restore, give
-   * it the restored topic's id. Without an id, or below the first restored record, the tail begins
-   * with a {@link TailEvent.Reset} and all restored records.
+   * it the restored topic's id. Without an id, or below the first restored record, the tail fails,
+   * or with {@link TailOptions.Builder#resets} begins with a reset and all restored records.
    */
   static Start from(Position position) {
     return new Values.AtPosition(requireNonNull(position, "position"));

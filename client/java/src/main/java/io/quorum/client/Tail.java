@@ -12,7 +12,8 @@ public interface Tail extends AutoCloseable {
   /**
    * Waits for events, and returns all that have arrived. The list is empty if the time passes.
    *
-   * @throws QuorumException if the tail has failed or is closed
+   * @throws QuorumException if the tail has failed or is closed. It also fails if the log no longer
+   *     has the next record; see {@link TailOptions.Builder#resets}.
    */
   List<TailEvent> poll(Duration timeout) throws InterruptedException;
 

@@ -5,10 +5,7 @@ import java.time.Instant;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/**
- * One event of a tail. Never ignore a {@link Reset}, because it stands for missed records. Later
- * releases may add kinds, which are safe to ignore.
- */
+/** One event of a tail. Later releases may add kinds, which are safe to ignore. */
 public interface TailEvent {
   /** Returns the name of the topic. */
   String topic();
@@ -34,7 +31,11 @@ public interface TailEvent {
     Instant timestamp();
   }
 
-  /** The log no longer has some records, because of retention, compaction or a restore. */
+  /**
+   * The log no longer has some records, because of retention, compaction or a restore. It needs the
+   * option {@link TailOptions.Builder#resets}, except at the start of a tail from the earliest
+   * record.
+   */
   interface Reset extends TailEvent {
     /** Returns the offset below which the records are gone. */
     long offset();

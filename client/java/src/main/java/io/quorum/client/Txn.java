@@ -6,6 +6,7 @@ import com.google.protobuf.ByteString;
 import io.quorum.client.internal.Checks;
 import io.quorum.v1.TxnRequest;
 import java.time.Duration;
+import org.jspecify.annotations.Nullable;
 
 /** Conditions and writes on the keys of one partition, at most 128 together. It is immutable. */
 public final class Txn {
@@ -31,26 +32,39 @@ public final class Txn {
 
     private Builder() {}
 
-    /** Requires that the key has this {@link KV.Entry#version}. */
-    public Builder ifVersion(ByteString key, String version) {
+    /**
+     * Requires that the key has this {@link KV.Entry#version}. Null or "" acts like {@link
+     * #ifAbsent}.
+     */
+    public Builder ifVersion(ByteString key, @Nullable String version) {
+      if (version == null || version.isEmpty()) {
+        return ifAbsent(key);
+      }
       request.addConditions(on(key).setIfVersion(Checks.name("version", version)));
       return this;
     }
 
     /** Requires the version of a key in UTF-8. */
-    public Builder ifVersion(String key, String version) {
+    public Builder ifVersion(String key, @Nullable String version) {
       return ifVersion(Checks.utf8("key", key), version);
     }
 
-    /** Requires that the key has this value, which must not be empty. */
-    public Builder ifValue(ByteString key, ByteString value) {
+    /**
+     * Requires that the key has this value, which must not be empty. Null acts like {@link
+     * #ifAbsent}.
+     */
+    public Builder ifValue(ByteString key, @Nullable ByteString value) {
+      if (value == null) {
+        return ifAbsent(key);
+      }
       request.addConditions(on(key).setIfBinaryValue(Checks.notEmpty("ifValue", value)));
       return this;
     }
 
     /** Requires the value of a key, both in UTF-8. */
-    public Builder ifValue(String key, String value) {
-      return ifValue(Checks.utf8("key", key), Checks.utf8("ifValue", value));
+    public Builder ifValue(String key, @Nullable String value) {
+      return ifValue(
+          Checks.utf8("key", key), value == null ? null : ByteString.copyFromUtf8(value));
     }
 
     /** Requires that the key has no value. */

@@ -40,21 +40,25 @@ public final class WriteOptions {
 
     private Builder() {}
 
-    /** Requires that the key has this {@link KV.Entry#version}. */
-    public Builder ifVersion(String version) {
-      Checks.name("version", version);
+    /**
+     * Requires that the key has this {@link KV.Entry#version}. Null or "" acts like {@link
+     * #ifAbsent}.
+     */
+    public Builder ifVersion(@Nullable String version) {
       return require(key -> Txn.builder().ifVersion(key, version));
     }
 
-    /** Requires that the key has this value, which must not be empty. */
-    public Builder ifValue(ByteString value) {
-      Checks.notEmpty("ifValue", value);
+    /**
+     * Requires that the key has this value, which must not be empty. Null acts like {@link
+     * #ifAbsent}.
+     */
+    public Builder ifValue(@Nullable ByteString value) {
       return require(key -> Txn.builder().ifValue(key, value));
     }
 
     /** Requires a value in UTF-8. */
-    public Builder ifValue(String value) {
-      return ifValue(Checks.utf8("ifValue", value));
+    public Builder ifValue(@Nullable String value) {
+      return ifValue(value == null ? null : ByteString.copyFromUtf8(value));
     }
 
     /** Requires that the key has no value. */
@@ -80,6 +84,8 @@ public final class WriteOptions {
       if (condition != null) {
         throw new IllegalArgumentException("a write takes one condition; a Txn takes several");
       }
+      // A bad condition throws here, and not at the write.
+      var unused = only.apply(ByteString.EMPTY);
       condition = only;
       return this;
     }

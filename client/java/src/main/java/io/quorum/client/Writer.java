@@ -30,10 +30,9 @@ public interface Writer {
    * Appends without waiting for the outcome. It blocks only while the buffer is full. Cancelling
    * the future does not cancel the append.
    *
-   * <p>By default, later appends go on after a failure. A pipeline would then commit its next
-   * position behind a lost result, even if each append has both. So set {@link
-   * LeadOptions.Builder#stopAtFailure} or {@link ProducerOptions.Builder#stopAtFailure}, or wait
-   * for each append before the next.
+   * <p>A failed send ends a {@link Shard}, and no later append commits behind it. So use {@link
+   * #append} there for records that may be refused. A {@link Producer} goes on, and its next flush
+   * throws the failure; see {@link ProducerOptions.Builder#stopAtFailure}.
    *
    * <p>The library logs a failure unless the program reads the future, adds a callback or flushes
    * within a second.

@@ -10,19 +10,19 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import com.google.protobuf.ByteString;
 import io.quorum.v1.AdminServiceGrpc;
 import io.quorum.v1.AlterTopicRequest;
-import io.quorum.v1.TrimTopicRequest;
 import java.io.IOException;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
@@ -114,7 +114,8 @@ class ConsumeTest extends DevNodeFixture {
   @Test
   void badRecordFailsAloneUntilItsCommandSkipsIt() throws Exception {
     create(1, 1);
-    append(0, 0, 8, 0);
+    Committed bad = append(0, 0, 5, 0);
+    append(0, 5, 8, 0);
     var errors = new LinkedBlockingQueue<ShardFailedException>();
     var handled = new LinkedBlockingQueue<Integer>();
     var poison = new IOException("poison");
@@ -135,7 +136,7 @@ class ConsumeTest extends DevNodeFixture {
         assertTrue(log.take().endsWith(requireNonNull(error.getMessage())));
       } while (error.toString().contains("on offsets"));
       assertEquals(List.of(0, 1, 2, 3), List.copyOf(handled));
-      follow(error, "to skip the record");
+      skip(error, bad);
       for (int number : List.of(0, 1, 2, 3, 5, 6, 7)) {
         assertEquals(number, handled.take());
       }
@@ -170,13 +171,7 @@ class ConsumeTest extends DevNodeFixture {
   void positionThatIsGoneOrUnreadableIsNeverOverwritten() throws Exception {
     create(1, 1);
     Committed last = append(0, 0, 5, 0);
-    var trim = TrimTopicRequest.newBuilder();
-    trim.addTopicsBuilder()
-        .setTopic(topic)
-        .addPartitionsBuilder()
-        .setPartition(0)
-        .setBeforeOffset(last.offset());
-    AdminServiceGrpc.newBlockingStub(client.channel()).trimTopic(trim.build());
+    trim(last.offset());
     for (var pair :
         Map.of(
                 "{\"offset\":" + (last.offset() - 1) + "}",
@@ -192,9 +187,7 @@ class ConsumeTest extends DevNodeFixture {
       var failed = assertThrows(ShardFailedException.class, () -> readToEnd(Start.earliest()));
       assertTrue(failed.toString().contains(pair.getValue()), failed.toString());
       assertEquals(pair.getKey(), stored());
-      boolean expired = pair.getValue().contains("deleted");
-      follow(failed, expired ? "to continue at the first retained record" : "repeats every record");
-      assertEquals(List.of(4), readToEnd(Start.latest()));
+      assertSuggestsRepair(failed);
     }
   }
 
@@ -211,7 +204,8 @@ class ConsumeTest extends DevNodeFixture {
     grow(3);
     String message = assertThrows(RefusedException.class, member::await).toString();
     assertTrue(
-        message.endsWith("quorumctl topic alter " + group() + " --partitions=3 --force"), message);
+        message.endsWith("run: quorumctl topic alter --partitions=3 --force -- " + group()),
+        message);
   }
 
   @Test
@@ -221,7 +215,7 @@ class ConsumeTest extends DevNodeFixture {
     client.createTopic(topic + "small", 1, COMPACT);
     client.createTopic(
         topic + "hashed", 2, Map.of("cleanup.policy", "compact", "key.partitioner", "murmur2"));
-    assertRefused(topic, group(), "quorumctl topic create " + group() + " --partitions=2");
+    assertRefused(topic, group(), "--config=lead.grace.ms=300 -- " + group());
     assertRefused(topic, topic, "the input itself");
     assertRefused(topic, topic + "plain", "needs cleanup.policy=compact");
     assertRefused(topic, topic + "small", "--partitions=2");
@@ -332,9 +326,32 @@ class ConsumeTest extends DevNodeFixture {
   }
 
   @Test
+  void newGroupSkipsSnapshotOnlyIfItsStartIsLater() throws Exception {
+    client.createTopic(topic, 1, Map.of("cleanup.policy", "compact", "segment.bytes", "4096"));
+    create(1, 1);
+    append(0, 1, 2, 0);
+    fillUntilCompacted("2");
+    var history = AlterTopicRequest.newBuilder().setName(topic).putConfig("history.ms", "86400000");
+    AdminServiceGrpc.newBlockingStub(client.channel()).alterTopic(history.build());
+    append(0, 3, 4, 0);
+
+    var failed = assertThrows(ShardFailedException.class, () -> readToEnd(Start.earliest()));
+    assertEquals("OFFSET_OUT_OF_RANGE", failed.reason());
+    assertTrue(failed.toString().contains("has no position, and a snapshot"), failed.toString());
+    assertSuggestsRepair(failed);
+    assertEquals(Optional.empty(), client.get(group(), topic).value());
+
+    List<Integer> later = readToEnd(Start.from(Instant.EPOCH));
+    assertTrue(later.contains(3) && !later.contains(1), later.toString());
+    append(0, 4, 5, 0);
+    assertEquals(List.of(4), readToEnd(Start.earliest()));
+  }
+
+  @Test
   void intervalDelaysStoresButFailureAndEndRepeatNothing() throws Exception {
     create(1, 1);
-    append(0, 0, 6, 0);
+    Committed bad = append(0, 0, 4, 0);
+    append(0, 4, 6, 0);
     var options =
         ConsumeOptions.builder()
             .untilEnd(true)
@@ -352,7 +369,7 @@ class ConsumeTest extends DevNodeFixture {
     Member member = client.consume(topic, group(), options, handler);
     var failed = assertThrows(ShardFailedException.class, member::await);
     assertEquals(Collections.nCopies(4, positions.get(0)), positions);
-    follow(failed, "to skip the record");
+    skip(failed, bad);
     var seen = new CopyOnWriteArrayList<Integer>();
     client.consume(topic, group(), options, batch -> seen.addAll(numbers(batch))).await();
     assertEquals(List.of(4, 5), seen);
@@ -394,13 +411,18 @@ class ConsumeTest extends DevNodeFixture {
   }
 
   /** Does what the suggested command would do. java_client_test.py runs such commands in bash. */
-  private void follow(ShardFailedException error, String purpose) {
-    String command = ", run: quorumctl put %s:0 %s '(.*)' --if-value='(.*)'$";
-    var advice =
-        Pattern.compile(purpose + command.formatted(group(), topic)).matcher(error.toString());
-    assertTrue(advice.find(), error.toString());
-    var condition = WriteOptions.builder().ifValue(advice.group(2)).build();
-    client.kv(group()).put(topic, advice.group(1), condition);
+  private void skip(ShardFailedException error, Committed bad) {
+    String advice =
+        "; to skip the record, run: quorumctl seek --group=%s --skip=%d --topic-id=%s -- %s:0"
+            .formatted(group(), bad.offset(), Long.toUnsignedString(bad.end().topicId()), topic);
+    assertTrue(error.toString().endsWith(advice), error.toString());
+    assertTrue(stored().contains("\"offset\":\"" + bad.offset() + "\""), stored());
+    client.kv(group()).put(topic, "{\"offset\":" + bad.end().offset() + "}");
+  }
+
+  private void assertSuggestsRepair(ShardFailedException error) {
+    String advice = "; run: quorumctl seek --group=%s --repair -- %s:0".formatted(group(), topic);
+    assertTrue(error.toString().endsWith(advice), error.toString());
   }
 
   private void assertRefused(String input, String group, String text) {

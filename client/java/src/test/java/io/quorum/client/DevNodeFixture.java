@@ -2,6 +2,8 @@ package io.quorum.client;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.quorum.v1.AdminServiceGrpc;
+import io.quorum.v1.TrimTopicRequest;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -44,5 +46,28 @@ abstract class DevNodeFixture {
   @AfterEach
   void close() {
     client.close();
+  }
+
+  /** Deletes the records of the topic's partition 0 below an offset. */
+  void trim(long offset) {
+    var trim = TrimTopicRequest.newBuilder();
+    trim.addTopicsBuilder()
+        .setTopic(topic)
+        .addPartitionsBuilder()
+        .setPartition(0)
+        .setBeforeOffset(offset);
+    AdminServiceGrpc.newBlockingStub(client.channel()).trimTopic(trim.build());
+  }
+
+  /** Writes a key until the topic's only partition begins with a snapshot. */
+  void fillUntilCompacted(String key) throws InterruptedException {
+    Producer producer = client.producer(topic);
+    var options = TailOptions.builder().resets(true).build();
+    for (boolean compacted = false; !compacted; ) {
+      producer.put(key, "x".repeat(5000));
+      try (Tail tail = client.tail(topic, 0, Start.earliest(), options)) {
+        compacted = tail.poll(WAIT).get(0) instanceof TailEvent.Reset;
+      }
+    }
   }
 }

@@ -27,6 +27,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 import org.junit.jupiter.api.function.Executable;
@@ -116,18 +117,80 @@ class DevNodeTest extends DevNodeFixture {
   }
 
   @Test
+  void overtakenTailFailsUnlessItTakesResets() throws Exception {
+    client.createTopic(topic, 1, Map.of("cleanup.policy", "delete"));
+    Producer producer = client.producer(topic);
+    Position behind = producer.put("read", "").end();
+    producer.put("lost", "");
+    long kept = producer.put("kept", "").offset();
+    trim(kept);
+
+    Tail strict = client.tail(topic, 0, Start.from(behind));
+    var gone = assertThrows(RefusedException.class, () -> strict.poll(WAIT));
+    assertEquals("OFFSET_OUT_OF_RANGE", gone.reason());
+    assertEquals(Optional.of(behind), strict.position());
+
+    var resets = TailOptions.builder().resets(true).build();
+    for (Tail tail :
+        List.of(
+            client.tail(topic, 0, Start.from(behind), resets),
+            client.tail(topic, 0, Start.earliest()))) {
+      List<TailEvent> events = tail.poll(WAIT);
+      while (!(events.get(events.size() - 1) instanceof TailEvent.Entry)) {
+        events = Stream.concat(events.stream(), tail.poll(WAIT).stream()).toList();
+      }
+      assertEquals(kept, ((TailEvent.Entry) events.get(events.size() - 1)).offset());
+    }
+  }
+
+  @Test
+  void failedTableAndWatchServeNoRows() throws Exception {
+    client.createTopic(topic, 1, Map.of("cleanup.policy", "compact"));
+    client.kv(topic).put("k", "v");
+    Table table = client.table(topic, 0);
+    KV.Watch watch = client.kv(topic).watch("");
+    assertEquals(1, watch.take().rows().size());
+    var unused =
+        AdminServiceGrpc.newBlockingStub(client.channel())
+            .deleteTopic(DeleteTopicRequest.newBuilder().setName(topic).build());
+    assertThrows(
+        RefusedException.class,
+        () -> {
+          while (table.awaitChange(table.position())) {}
+        });
+    List<Executable> reads = List.of(() -> table.get("k"), table::size, table::state, watch::take);
+    reads.forEach(read -> assertThrows(RefusedException.class, read));
+  }
+
+  @Test
+  void missingVersionOrValueRequiresAbsentKey() {
+    client.createTopic(topic, 1, Map.of("cleanup.policy", "compact"));
+    KV kv = client.kv(topic);
+    for (var absent :
+        List.of(
+            WriteOptions.builder().ifVersion(null),
+            WriteOptions.builder().ifVersion(""),
+            WriteOptions.builder().ifValue((String) null),
+            WriteOptions.builder().ifValue((ByteString) null))) {
+      KV.Entry rival = kv.put("k", "rival", absent.build());
+      assertThrows(ConflictException.class, () -> kv.put("k", "late", absent.build()));
+      assertThrows(ConflictException.class, () -> kv.delete("k", absent.build()));
+      assertEquals(Optional.of(rival), kv.get("k"));
+      kv.delete("k");
+    }
+    Txn create = Txn.builder().ifVersion("a", null).ifValue("b", null).put("a", "").build();
+    assertEquals(1, kv.txn(create).size());
+    assertThrows(ConflictException.class, () -> kv.txn(create));
+  }
+
+  @Test
   void tableLoadsSnapshotAndFollows() throws Exception {
     client.createTopic(topic, 1, Map.of("cleanup.policy", "compact", "segment.bytes", "4096"));
     Producer producer = client.producer(topic);
     producer.put("gone", "");
     producer.put("kept", "1");
     producer.delete("gone");
-    for (boolean compacted = false; !compacted; ) {
-      producer.put("filler", "x".repeat(5000));
-      try (Tail tail = client.tail(topic, 0, Start.earliest())) {
-        compacted = tail.poll(WAIT).get(0) instanceof TailEvent.Reset;
-      }
-    }
+    fillUntilCompacted("filler");
     Table table = client.table(topic, 0);
     assertEquals(
         Set.of(ByteString.copyFromUtf8("kept"), ByteString.copyFromUtf8("filler")),
@@ -318,6 +381,7 @@ class DevNodeTest extends DevNodeFixture {
     Producer producer = client.producer(topic);
     client.close();
     member.await();
+    assertEquals(0, table.size());
     List<Executable> calls =
         List.of(
             () -> tail.poll(WAIT),

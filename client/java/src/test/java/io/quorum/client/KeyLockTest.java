@@ -166,7 +166,8 @@ class KeyLockTest extends KeysFixture {
     var attempt = expect("acquire");
     var conflict =
         ScriptedNode.status("CONDITION_FAILED", Map.of("outcome", "refused")).toBuilder();
-    conflict.addDetails(Any.pack(KeyEntry.newBuilder().setBinaryValue(copyFromUtf8(value(attempt))).build()));
+    conflict.addDetails(
+        Any.pack(KeyEntry.newBuilder().setBinaryValue(copyFromUtf8(value(attempt))).build()));
     attempt.answers().onError(StatusProto.toStatusException(conflict.build()));
     assertEquals(value(attempt), grant().value());
     leave.complete(true);

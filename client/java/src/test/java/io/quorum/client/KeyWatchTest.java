@@ -82,9 +82,15 @@ class KeyWatchTest extends KeysFixture {
       for (String word : text.split(" ", -1)) {
         String[] row = word.split("=", 2);
         if (row.length == 2) {
-          message.addEntriesBuilder().setBinaryKey(copyFromUtf8(row[0])).setBinaryValue(copyFromUtf8(row[1]));
+          message
+              .addEntriesBuilder()
+              .setBinaryKey(copyFromUtf8(row[0]))
+              .setBinaryValue(copyFromUtf8(row[1]));
         } else if (word.startsWith("-")) {
-          message.addEntriesBuilder().setBinaryKey(copyFromUtf8(word.substring(1))).setDeleted(true);
+          message
+              .addEntriesBuilder()
+              .setBinaryKey(copyFromUtf8(word.substring(1)))
+              .setDeleted(true);
         }
       }
       stream.answers().onNext(message.build());

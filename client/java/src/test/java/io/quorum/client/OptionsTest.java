@@ -72,7 +72,8 @@ class OptionsTest {
     rejects("ttl", () -> WriteOptions.builder().ttl(Duration.ofMillis(999)));
     rejects("ttl", () -> LockOptions.builder().ttl(Duration.ofHours(25)));
     rejects("holder", () -> LockOptions.builder().holder("a b"));
-    rejects("version", () -> WriteOptions.builder().ifVersion(""));
+    rejects("version", () -> WriteOptions.builder().ifVersion("v".repeat(256)));
+    rejects("ifValue", () -> WriteOptions.builder().ifValue(""));
     rejects("ifValue", () -> Txn.builder().ifValue("k", ""));
     rejects("one condition", () -> WriteOptions.builder().ifAbsent().ifValue("v"));
     rejects("key", () -> Txn.builder().put("", "v"));

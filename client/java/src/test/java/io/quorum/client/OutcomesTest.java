@@ -197,6 +197,39 @@ class OutcomesTest {
   }
 
   @Test
+  void closeRefusesSendsOfAllProducersBeforeItWaits() throws Exception {
+    var writers = List.of(writer, client.producer("t").partition(1));
+    var sent = writers.stream().map(one -> send(one, "a")).toList();
+    var batches = List.of(node.next(), node.next());
+    var closed = CompletableFuture.runAsync(client::close);
+    for (Writer one : writers) {
+      Writer hasty = one.withTimeout(Duration.ofMillis(10));
+      // Until then, a put times out behind the open batch.
+      while (assertThrows(RefusedException.class, () -> hasty.put("b", "")).code()
+          != Status.Code.CANCELLED) {}
+    }
+    batches.get(0).commit(0);
+    batches.get(1).refuse("ACCESS_DENIED");
+    assertEquals("ACCESS_DENIED", failure(RefusedException.class, closed).reason());
+    assertEquals(1, sent.stream().filter(CompletableFuture::isCompletedExceptionally).count());
+  }
+
+  @Test
+  void closeInCallbackFlushesToo() throws Exception {
+    var closed = send(writer, "a").thenRun(client::close);
+    var first = node.expect("1/0/0 [a]");
+    var stored = send(writer, "b");
+    var refused = send(client.producer("t").partition(1), "c");
+    var other = node.expect("2/0/0 [c]");
+    first.commit(0);
+    node.expect("1/0/1 [b]").commit(1);
+    other.refuse("ACCESS_DENIED");
+    assertEquals("ACCESS_DENIED", failure(RefusedException.class, closed).reason());
+    assertEquals(1, stored.get().offset());
+    failure(RefusedException.class, refused);
+  }
+
+  @Test
   void interruptOfSentPutLosesShard() throws Exception {
     var thread = new CompletableFuture<Thread>();
     Member member =
@@ -328,7 +361,7 @@ class OutcomesTest {
   }
 
   @Test
-  void alsoOutsidePartitionOfHashedKeyWarnsOnce() throws Exception {
+  void alsoOutsidePartitionOfHashedKeyIsRefusedUnsent() throws Exception {
     Producer producer = client.producer("t");
     // The count of the get matters, and not that of the producer.
     node.partitions = 7;
@@ -339,30 +372,24 @@ class OutcomesTest {
     var named = supplyAsync(() -> client.get("t", hashed.key(), options));
     answerGet(null);
     assertEquals(Set.of(hashed), new HashSet<>(List.of(hashed, named.get())));
-    Producer quiet = client.producer("t");
+    var refused =
+        assertThrows(RefusedException.class, () -> producer.compareAndSet(hashed, "v", stray));
+    assertEquals("INVALID_REQUEST", refused.reason());
+    assertThrows(RefusedException.class, () -> producer.compareAndDelete(hashed, stray));
     List<Callable<Committed>> updates =
         List.of(
-            () -> quiet.compareAndSet(hashed, "v", neighbour),
-            () -> quiet.compareAndSet(named.get(), "v", stray),
-            () -> producer.compareAndSet(hashed, "v", stray),
-            () -> producer.compareAndDelete(hashed, stray));
-    var warnings = new CopyOnWriteArrayList<String>();
-    Logger logger = Logger.getLogger("io.quorum.client");
-    logger.setFilter(
-        record -> !record.getMessage().contains("of also") || !warnings.add(record.getMessage()));
-    try {
-      for (var update : updates) {
-        var committed = ScriptedKeys.start(update);
-        var batch = node.next();
-        assertEquals(2, batch.sent().getRecordsCount());
-        batch.commit(5);
-        assertEquals(hashed.partition(), committed.get().partition());
-      }
-      client.close();
-    } finally {
-      logger.setFilter(null);
+            () -> producer.compareAndSet(hashed, "v", neighbour),
+            () -> producer.compareAndSet(named.get(), "v", stray));
+    int sequence = 0;
+    for (var update : updates) {
+      var committed = ScriptedKeys.start(update);
+      var batch = node.next();
+      assertEquals(sequence, batch.sent().getProducer().getBaseSequence());
+      assertEquals(2, batch.sent().getRecordsCount());
+      sequence += 2;
+      batch.commit(5);
+      assertEquals(hashed.partition(), committed.get().partition());
     }
-    assertEquals(1, warnings.size(), warnings.toString());
   }
 
   @Test

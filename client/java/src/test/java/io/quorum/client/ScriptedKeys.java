@@ -69,7 +69,8 @@ final class ScriptedKeys {
       new LinkedBlockingQueue<>();
 
   static TxnResponse written(long offset) {
-    var entry = KeyEntry.newBuilder().setBinaryKey(copyFromUtf8("k")).setLeaderEpoch(3).setOffset(offset);
+    var entry =
+        KeyEntry.newBuilder().setBinaryKey(copyFromUtf8("k")).setLeaderEpoch(3).setOffset(offset);
     return TxnResponse.newBuilder().setTopicId(7).addEntries(entry).build();
   }
 

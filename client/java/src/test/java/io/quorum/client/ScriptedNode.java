@@ -31,10 +31,9 @@ import io.quorum.v1.ListOffsetsRequest;
 import io.quorum.v1.ListOffsetsResponse;
 import io.quorum.v1.LogServiceGrpc;
 import io.quorum.v1.ProducerStamp;
-import io.quorum.v1.ReadRequest;
-import io.quorum.v1.ReadResponse;
 import io.quorum.v1.TailManyRequest;
 import io.quorum.v1.TailManyResponse;
+import io.quorum.v1.TailResponse;
 import io.quorum.v1.TopicDescription;
 import java.io.IOException;
 import java.net.InetSocketAddress;
@@ -107,7 +106,6 @@ final class ScriptedNode implements AutoCloseable {
   final BlockingQueue<Exchange<TailManyRequest, TailManyResponse>> tails =
       new LinkedBlockingQueue<>();
   final BlockingQueue<Exchange<LeadRequest, LeadResponse>> leads = new LinkedBlockingQueue<>();
-  final BlockingQueue<Exchange<ReadRequest, ReadResponse>> reads = new LinkedBlockingQueue<>();
   final Queue<ServerCallStreamObserver<?>> ignored = new ConcurrentLinkedQueue<>();
   volatile boolean knowsController;
   volatile boolean refusesIds;
@@ -219,6 +217,14 @@ final class ScriptedNode implements AutoCloseable {
     answers.onCompleted();
   }
 
+  /** Sends a message of the first tail that a request has added. */
+  static void show(
+      Exchange<TailManyRequest, TailManyResponse> tail, TailResponse.Builder response) {
+    var message = TailManyResponse.newBuilder();
+    message.addEntriesBuilder().setId(tail.request().getAdd(0).getId()).setResponse(response);
+    tail.answers().onNext(message.build());
+  }
+
   private static <Q> StreamObserver<Q> onEach(Consumer<Q> handler) {
     return new StreamObserver<>() {
       @Override
@@ -277,11 +283,6 @@ final class ScriptedNode implements AutoCloseable {
     @Override
     public void get(GetRequest request, StreamObserver<GetResponse> answers) {
       gets.add(new Exchange<>(request, answers, true));
-    }
-
-    @Override
-    public void read(ReadRequest request, StreamObserver<ReadResponse> answers) {
-      reads.add(new Exchange<>(request, answers, true));
     }
 
     @Override

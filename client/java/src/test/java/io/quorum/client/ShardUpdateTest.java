@@ -126,9 +126,7 @@ class ShardUpdateTest {
   }
 
   private void show(TailResponse.Builder response) {
-    var message = TailManyResponse.newBuilder();
-    message.addEntriesBuilder().setId(table.request().getAdd(0).getId()).setResponse(response);
-    table.answers().onNext(message.build());
+    ScriptedNode.show(table, response);
   }
 
   private static TailResponse.Builder progress(long offset, long epoch) {

@@ -16,6 +16,7 @@ import java.util.concurrent.CompletionException;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The node refuses a record of 9 MiB, and the library itself one of 17 MiB. */
@@ -29,7 +30,7 @@ class StopAtFailureTest extends DevNodeFixture {
     client.createTopic(topic, 1, Map.of("lead.timeout.ms", "120000"));
     var error = new CompletableFuture<ShardFailedException>();
     var sent = new CompletableFuture<List<CompletableFuture<Committed>>>();
-    var options = LeadOptions.builder().stopAtFailure(true).onError(error::complete).build();
+    var options = LeadOptions.builder().onError(error::complete).build();
     ShardFunction function =
         shard -> {
           if (!sent.isDone()) {
@@ -42,6 +43,40 @@ class StopAtFailureTest extends DevNodeFixture {
       assertInstanceOf(FencedException.class, refusal(sent.get().get(3)));
     }
     assertEquals(List.of("a", "b"), keys());
+  }
+
+  @ParameterizedTest
+  @CsvSource({"9, false", "17, false", "9, true", "17, true"})
+  void refusedBlockingAppendEndsShardOnlyWithOption(int mebibytes, boolean stops) throws Exception {
+    client.createTopic(topic, 1, Map.of("lead.timeout.ms", "120000"));
+    var granted = new CompletableFuture<Shard>();
+    var options = LeadOptions.builder().stopAtFailure(stops).build();
+    try (var member = client.lead(topic, options, granted::complete)) {
+      Shard shard = granted.get();
+      String large = "x".repeat(mebibytes << 20);
+      var refused = assertThrows(RefusedException.class, () -> shard.put("large", large));
+      assertEquals("RECORD_TOO_LARGE", refused.reason());
+      assertEquals(stops, shard.ended());
+      var unused = send(shard, "a", 0).exceptionally(error -> null).join();
+    }
+    assertEquals(stops ? List.of() : List.of("a"), keys());
+  }
+
+  @Test
+  void sendThatTimesOutInQueueEndsShard() throws Exception {
+    try (var node = new ScriptedNode();
+        var scripted = QuorumClient.builder(node.address()).timeout(WAIT).connect()) {
+      var granted = new CompletableFuture<Shard>();
+      var member =
+          scripted.lead("t", LeadOptions.builder().noTable(true).build(), granted::complete);
+      Shard shard = granted.get();
+      var unused = send(shard, "a", 0);
+      node.expect("9/0/0 [a]");
+      refusal(send(shard.withTimeout(Duration.ofMillis(20)), "b", 0));
+      assertTrue(shard.ended());
+      assertThrows(FencedException.class, () -> shard.put("c", ""));
+      member.close();
+    }
   }
 
   @ParameterizedTest
@@ -59,7 +94,7 @@ class StopAtFailureTest extends DevNodeFixture {
   }
 
   @Test
-  void laterSendsGoOnByDefault() {
+  void laterSendsOfProducerGoOnByDefault() {
     client.createTopic(topic, 1, Map.of());
     Producer producer = client.producer(topic);
     var unused = sendAroundLarge(producer.partition(0), 9);

@@ -14,6 +14,9 @@ final class Append {
   final @Nullable Condition condition;
   final long deadline;
 
+  /** False for a send, whose caller goes on without knowing the outcome. */
+  final boolean awaited;
+
   /** No attempt starts after this, because a late answer would turn a refusal into a doubt. */
   final long lastSendAt;
 
@@ -29,7 +32,7 @@ final class Append {
   /** Set if the library has refused the append, which only waits for its turn to fail. */
   @Nullable Failure refusal;
 
-  /** Runs before the caller sees a failure. Only {@code stopAtFailure} sets it. */
+  /** Runs before the caller sees a failure. Set if that failure stops the writer. */
   @Nullable Consumer<Failure> beforeFailure;
 
   private final Consumer<Append> onDecided;
@@ -39,11 +42,13 @@ final class Append {
       List<Record> records,
       int bytes,
       @Nullable Condition condition,
+      boolean awaited,
       long timeoutMs,
       Consumer<Append> onDecided) {
     this.records = records;
     this.bytes = bytes;
     this.condition = condition;
+    this.awaited = awaited;
     this.onDecided = onDecided;
     deadline = Time.now() + timeoutMs;
     lastSendAt = deadline - Math.min(200, timeoutMs / 2);

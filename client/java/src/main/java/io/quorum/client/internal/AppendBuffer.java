@@ -11,6 +11,7 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.Condition;
@@ -149,6 +150,29 @@ final class AppendBuffer {
       }
     } finally {
       lock.unlock();
+    }
+  }
+
+  /** Like {@link #flush}, for a callback. Only its own thread could release the sends. */
+  void flushInCallback() {
+    List<Append> open;
+    QuorumException error;
+    lock.lock();
+    try {
+      open = List.copyOf(pending.keySet());
+      error = unreported;
+    } finally {
+      lock.unlock();
+    }
+    for (Append append : open) {
+      try {
+        var unused = append.outcome.await(() -> {});
+      } catch (QuorumException e) {
+        error = append.awaited ? error : graver(error, e);
+      }
+    }
+    if (error != null) {
+      throw error;
     }
   }
 

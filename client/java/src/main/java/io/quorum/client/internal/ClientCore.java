@@ -25,6 +25,7 @@ import io.quorum.client.Start;
 import io.quorum.client.Table;
 import io.quorum.client.Tail;
 import io.quorum.client.TailMany;
+import io.quorum.client.TailOptions;
 import io.quorum.v1.CreateTopicRequest;
 import java.lang.System.Logger.Level;
 import java.util.List;
@@ -157,14 +158,14 @@ public final class ClientCore implements QuorumClient {
   }
 
   @Override
-  public Tail tail(String topic, int partition, Start start) {
-    return open(new TailSet(this), set -> set.add(topic, partition, start))
+  public Tail tail(String topic, int partition, Start start, TailOptions options) {
+    return open(new TailSet(this, options), set -> set.add(topic, partition, start))
         .asTail(topic, partition);
   }
 
   @Override
-  public TailMany tailMany() {
-    return open(new TailSet(this), set -> {});
+  public TailMany tailMany(TailOptions options) {
+    return open(new TailSet(this, options), set -> {});
   }
 
   @Override
@@ -219,14 +220,17 @@ public final class ClientCore implements QuorumClient {
       List<GroupMember> members = resources(GroupMember.class);
       members.forEach(member -> loop.execute(member::leave));
       members.forEach(GroupMember::close);
-      for (TopicProducer producer :
-          loop.inCallback() ? List.<TopicProducer>of() : resources(TopicProducer.class)) {
+      List<TopicProducer> producers = resources(TopicProducer.class);
+      // All appends then have their deadlines, so an outage costs one timeout in all.
+      producers.forEach(TopicProducer::refuseAppends);
+      for (TopicProducer producer : producers) {
         try {
-          producer.close();
+          producer.drain();
         } catch (QuorumException e) {
           error = AppendBuffer.graver(error, e);
         }
       }
+      resources(OpenTable.class).forEach(OpenTable::close);
     } finally {
       shutDown(Failure.closed("client"));
       Log.flush();

@@ -37,13 +37,10 @@ record ConsumerGroup(ClientCore client, String input, String name) {
           "the group's topic has key.partitioner, but each partition must hold the input's name as"
               + " a key; name another group");
     } else if (group.getPartitionCount() < topic.getPartitionCount()) {
-      String options = "--partitions=" + topic.getPartitionCount() + " --force";
       throw unfit(
-          "the group has %d partitions, and the input %d; to grow the group, run: %s"
-              .formatted(
-                  group.getPartitionCount(),
-                  topic.getPartitionCount(),
-                  Advice.topicCommand("alter", name, options)));
+          "the group has %d partitions, and the input %d"
+                  .formatted(group.getPartitionCount(), topic.getPartitionCount())
+              + Advice.growGroup(name, topic.getPartitionCount()));
     }
     return new Shape(
         topic.getPartitionCount(),
@@ -58,13 +55,8 @@ record ConsumerGroup(ClientCore client, String input, String name) {
       if (!e.reason().equals("UNKNOWN_TOPIC_OR_PARTITION")) {
         throw e;
       }
-      String options =
-          "--partitions="
-              + topic.getPartitionCount()
-              + " --config=cleanup.policy=compact --config=segment.bytes=1MiB";
       String text =
-          "the group's topic does not exist; to create it, run: "
-              + Advice.topicCommand("create", name, options);
+          "the group's topic does not exist" + Advice.createGroup(name, topic.getPartitionCount());
       throw new RefusedException(explain(text), e.code(), e.reason(), e.metadata());
     }
   }

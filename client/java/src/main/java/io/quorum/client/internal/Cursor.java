@@ -37,7 +37,7 @@ final class Cursor {
   private static final long NO_BATCH = -1;
 
   final TopicPartition place;
-  private final TailRequest start;
+  private final TailRequest.Builder start;
   private long topicId;
   // Null until a node has named the start. Inside a snapshot, the position before it.
   private @Nullable Position position;
@@ -73,7 +73,7 @@ final class Cursor {
     } else {
       request.setEarliest(true);
     }
-    start = request.setRestoredOffsets(restoredOffsets).build();
+    start = request.setRestoredOffsets(restoredOffsets);
   }
 
   /** A bare offset may belong to another topic, so it does not start among restored records. */
@@ -90,6 +90,11 @@ final class Cursor {
     return cursor;
   }
 
+  /** Lets the streams stay with a replica that cannot vouch for being current. */
+  void allowStale(boolean staleOk) {
+    start.setStaleOk(staleOk);
+  }
+
   /** Null until a node has named the start, and inside a snapshot. */
   @Nullable Position position() {
     return snapshot != null || position == null
@@ -98,7 +103,7 @@ final class Cursor {
   }
 
   TailRequest.Builder request() {
-    TailRequest.Builder request = start.toBuilder();
+    TailRequest.Builder request = start.clone();
     Position streamed = snapshot != null ? snapshot : restoredEnd;
     Position from = streamed != null ? streamed : position;
     if (streamed != null) {

@@ -93,6 +93,11 @@ record Failure(
     return local(Status.Code.CANCELLED, "", "the thread was interrupted");
   }
 
+  /** The log lacks the records at a reader's position. */
+  static Failure gone(String message) {
+    return local(Status.Code.OUT_OF_RANGE, "OFFSET_OUT_OF_RANGE", message);
+  }
+
   static Failure closed(String what) {
     return local(Status.Code.CANCELLED, "", "the " + what + " is closed");
   }

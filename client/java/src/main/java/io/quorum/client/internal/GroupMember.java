@@ -79,7 +79,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
     identity = LeadSession.newIdentity(topic, options);
     session = new LeadSession(client.cluster, this);
     tables = new MemberTables(client, topic, session, this::onTableUpdate);
-    blocked = new BlockedWatch(client.cluster, topic, options.group(), session, claims.values());
+    blocked = new BlockedWatch(loop, topic, session, claims.values());
     leaseTimer = loop.newTimer();
     deadline = loop.newTimer();
     reportTimer = loop.newTimer();
@@ -233,7 +233,6 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
   @Override
   public void onMessage(LeadResponse message) {
     if (message.hasJoined()) {
-      blocked.onJoined(message.getJoined().getPartitionCount());
       onJoined(message.getJoined());
     } else if (!stopped) {
       message.getStandby().getRemoveList().forEach(this::removeStandby);

@@ -38,7 +38,6 @@ final class InputFeed implements TailMultiplexer.Subscriber {
   private static final long LEAVE_BYTES = 3 * BATCH_BYTES;
   // The memory of the objects around a record.
   private static final int ENTRY_OVERHEAD = 150;
-  private static final long LOSS_CHECK_MS = 10_000;
 
   /** The next position to store, and the records that must be handled first, if any. */
   record Step(List<TailEvent.Entry> entries, Position end) {}
@@ -60,6 +59,8 @@ final class InputFeed implements TailMultiplexer.Subscriber {
   private final List<Item> incoming = new ArrayList<>();
   // From here on, a reset would skip records.
   private boolean started;
+  // The end of the last snapshot that the feed has met.
+  private long snapshotEnd;
   // The end of a snapshot that the feed is about to skip.
   private @Nullable Position skipTo;
 
@@ -79,8 +80,8 @@ final class InputFeed implements TailMultiplexer.Subscriber {
   /**
    * Any thread may make the object. It has no records at or above {@code stopAt}.
    *
-   * @param onSnapshotSkipped null unless the input is compacted; gets the end of a snapshot that a
-   *     start without a position has met
+   * @param onSnapshotSkipped gets the end of a snapshot that a start without a position has met;
+   *     null if the records of such a snapshot must fail the feed
    */
   InputFeed(
       Shared shared, TopicPartition place, long stopAt, @Nullable LongConsumer onSnapshotSkipped) {
@@ -207,36 +208,21 @@ final class InputFeed implements TailMultiplexer.Subscriber {
     subscribe();
   }
 
-  /** Returns false if the feed has failed, or is about to. */
+  /** Returns false if the feed has failed. */
   private boolean check(Position stored, Position end) {
     if (stored.topicId() != 0 && stored.topicId() != end.topicId()) {
       String text =
           "the topic was replaced, and now has the id " + Long.toUnsignedString(end.topicId());
       onFailure(Failure.local(Status.Code.FAILED_PRECONDITION, "TOPIC_REPLACED", text));
     } else if (stored.offset() > end.offset()) {
-      failAhead(stored, "it is above the end of the log, which is offset " + end.offset());
+      onFailure(Failure.gone("it is above the end of the log, which is offset " + end.offset()));
     } else if (end.lastEpoch() > 0 && stored.lastEpoch() > end.lastEpoch()) {
       // The position is from another history. A follower would wait for that epoch permanently.
-      failAhead(stored, "the log has only reached epoch " + end.lastEpoch());
+      onFailure(Failure.gone("the log has only reached epoch " + end.lastEpoch()));
     } else {
       return true;
     }
     return false;
-  }
-
-  /** Only a node can tell whether the records below the position were lost. */
-  private void failAhead(Position stored, String text) {
-    var above = Failure.local(Status.Code.OUT_OF_RANGE, "OFFSET_OUT_OF_RANGE", text);
-    if (stored.topicId() == 0 || stored.lastEpoch() == 0) {
-      onFailure(above);
-      return;
-    }
-    var call = Requests.readAt(cluster, place, stored);
-    lookup = call;
-    call.start(
-        LOSS_CHECK_MS,
-        answer -> onFailure(above),
-        cause -> onFailure(cause.is("RECORDS_LOST") ? cause : above));
   }
 
   private synchronized void subscribe() {
@@ -262,10 +248,7 @@ final class InputFeed implements TailMultiplexer.Subscriber {
     if (skipTo != null || failure != null) {
       return;
     } else if (epoch == Cursor.NO_POSITION) {
-      String text =
-          "the partition begins with a snapshot whose records have no positions; if it was"
-              + " restored, upgrade the nodes to 0.8.0";
-      onFailure(Failure.local(Status.Code.FAILED_PRECONDITION, "", text));
+      onFailure(replacedBelow(snapshotEnd));
     } else {
       incoming.add(new Item(entry, epoch, sizeOf(entry)));
     }
@@ -276,12 +259,21 @@ final class InputFeed implements TailMultiplexer.Subscriber {
     if (event instanceof TailEvent.SnapshotPiece) {
       String text = "the partition begins with an uploaded snapshot, which has no records";
       onFailure(Failure.local(Status.Code.FAILED_PRECONDITION, "", text));
-    } else if (event instanceof TailEvent.Reset reset && started) {
-      onFailure(explain(reset));
-    } else if (event instanceof TailEvent.Reset reset
-        && reset.snapshot()
-        && onSnapshotSkipped != null) {
-      skipTo = position(reset.offset(), 0);
+    } else if (event instanceof TailEvent.Reset reset) {
+      onReset(reset);
+    }
+  }
+
+  private void onReset(TailEvent.Reset reset) {
+    if (started) {
+      String text = "the records below offset %d were deleted before they were consumed";
+      onFailure(
+          reset.snapshot()
+              ? replacedBelow(reset.offset())
+              : Failure.gone(text.formatted(reset.offset())));
+    } else if (reset.snapshot()) {
+      snapshotEnd = reset.offset();
+      skipTo = onSnapshotSkipped == null ? null : position(snapshotEnd, 0);
     }
   }
 
@@ -338,14 +330,8 @@ final class InputFeed implements TailMultiplexer.Subscriber {
     return position(item.entry.offset(), item.epoch);
   }
 
-  private Failure explain(TailEvent.Reset reset) {
-    String text =
-        reset.snapshot() && onSnapshotSkipped == null
-            ? "a snapshot stands for the records below offset %d; a position among restored records"
-                + " needs the topic's id, an offset from the first record on, and nodes of 0.8.0"
-            : "the records below offset %d were deleted before they were consumed";
-    return Failure.local(
-        Status.Code.OUT_OF_RANGE, "OFFSET_OUT_OF_RANGE", text.formatted(reset.offset()));
+  private static Failure replacedBelow(long offset) {
+    return Failure.gone("a snapshot has replaced the records below offset " + offset);
   }
 
   private static long sizeOf(TailEvent.Entry entry) {

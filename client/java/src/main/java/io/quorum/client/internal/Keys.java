@@ -29,7 +29,8 @@ final class Keys {
       // The number of partitions is valid only for this id.
       request.setTopicId(described.getTopicId());
     }
-    GetResponse answer = Requests.get(cluster, request.build()).await(Math.max(1, deadline - Time.now()));
+    GetResponse answer =
+        Requests.get(cluster, request.build()).await(Math.max(1, deadline - Time.now()));
     var position =
         new Position(answer.getNextOffset(), answer.getLeaderEpoch(), answer.getTopicId());
     Optional<ByteString> value =

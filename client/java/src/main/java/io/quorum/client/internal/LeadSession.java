@@ -55,6 +55,7 @@ final class LeadSession implements Call.Listener<LeadResponse> {
   private long intervalMs;
   private long lastNumber;
   private long answeredSentAt;
+  private LeadResponse.@Nullable Unowned unowned;
 
   LeadSession(Cluster cluster, Listener listener) {
     this.cluster = cluster;
@@ -110,6 +111,11 @@ final class LeadSession implements Call.Listener<LeadResponse> {
     return running ? retry.obstacle() : null;
   }
 
+  /** Returns the partition that the last {@code alive} of an open stream has named, if any. */
+  LeadResponse.@Nullable Unowned unowned() {
+    return joined ? unowned : null;
+  }
+
   /** Drops the request between two streams. */
   void send(LeadRequest.Builder request) {
     if (joined) {
@@ -123,7 +129,9 @@ final class LeadSession implements Call.Listener<LeadResponse> {
     if (!joined && !message.hasJoined()) {
       streams.getLast().abort(Failure.lost("the stream did not begin with `joined`"));
     } else if (message.hasAlive()) {
-      onAlive(message.getAlive().getNumber());
+      LeadResponse.Alive alive = message.getAlive();
+      unowned = alive.hasUnowned() ? alive.getUnowned() : null;
+      onAlive(alive.getNumber());
     } else {
       if (!joined) {
         onJoined(message.getJoined());
@@ -191,6 +199,7 @@ final class LeadSession implements Call.Listener<LeadResponse> {
 
   private void onJoined(LeadResponse.Joined answer) {
     joined = true;
+    unowned = null;
     noForwardUntil = 0;
     timeoutMs = Time.millis(answer.getTimeout());
     intervalMs = Time.millis(answer.getHeartbeatInterval());

@@ -19,11 +19,17 @@ final class OpenTable extends TableReader implements Table, Resource {
 
   @Override
   public void close() {
-    abort(Failure.closed("table"));
+    stop(Failure.closed("table"));
   }
 
+  /** The program has not closed the table, and so would take its rows for current. */
   @Override
   public void abort(Failure cause) {
+    feed.rows.fail(cause);
+    stop(cause);
+  }
+
+  private void stop(Failure cause) {
     end(cause);
     client.loop.execute(feed.subscription::cancel);
     client.forget(this);

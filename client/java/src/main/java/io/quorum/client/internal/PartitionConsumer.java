@@ -1,6 +1,5 @@
 package io.quorum.client.internal;
 
-import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import com.google.protobuf.ByteString;
@@ -18,7 +17,6 @@ import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
-import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -37,8 +35,6 @@ final class PartitionConsumer {
   private static final Set<String> GONE =
       Set.of("OFFSET_OUT_OF_RANGE", "RECORDS_LOST", "TOPIC_REPLACED");
   private static final Duration LEASE_PAUSE = Duration.ofMillis(100);
-  private static final String START_AGAIN =
-      "to start at the first retained record, which repeats every record";
 
   /** The parts that all grants of one call share. */
   record Context(
@@ -76,11 +72,10 @@ final class PartitionConsumer {
   private final EventLoop loop;
   private final OwnedShard shard;
   private final TopicPartition input;
-  private final TopicPartition group;
+  private final String group;
   private final EventLoop.Timer overdue;
   private final long intervalMs;
-  // The value in the group's topic, and its position. Both are null if it has none.
-  private @Nullable ByteString storedValue;
+  // The position in the group's topic, if it has one.
   private @Nullable Position stored;
   // The position behind the handled records, if it is not stored yet, and the time to store it.
   private @Nullable Position noted;
@@ -92,7 +87,7 @@ final class PartitionConsumer {
     member = context.member;
     loop = context.group.client().loop;
     input = new TopicPartition(context.group.input(), shard.partition());
-    group = new TopicPartition(context.group.name(), shard.partition());
+    group = context.group.name();
     overdue = loop.newTimer();
     intervalMs = Math.min(MILLISECONDS.convert(context.options.storeInterval()), Time.NEVER / 4);
   }
@@ -104,7 +99,7 @@ final class PartitionConsumer {
    */
   boolean run(Start start, long stopAt) throws InterruptedException, PartitionFailure {
     load();
-    InputFeed feed = open(stored != null ? Start.from(stored) : start, stopAt, this::logSkip);
+    InputFeed feed = open(stored != null ? Start.from(stored) : start, stopAt);
     Failure failure;
     boolean atEnd;
     try {
@@ -121,19 +116,20 @@ final class PartitionConsumer {
     return failure == null && atEnd && !shard.ended();
   }
 
-  private void load() throws InterruptedException, PartitionFailure {
-    storedValue = shard.table().get(input.topic()).orElse(null);
+  private void load() throws PartitionFailure {
+    ByteString value = shard.table().get(input.topic()).orElse(null);
     try {
-      stored = storedValue == null ? null : StoredPosition.parse(storedValue);
+      stored = value == null ? null : StoredPosition.parse(value);
     } catch (IllegalArgumentException e) {
       var failure = Failure.local(Status.Code.FAILED_PRECONDITION, "", "" + e.getMessage());
-      throw unusable("the stored value is no position", failure);
+      throw unusable("the stored value is no position: ", failure);
     }
   }
 
-  private InputFeed open(Start start, long stopAt, LongConsumer onSnapshotSkipped) {
-    var feed =
-        new InputFeed(context.feeds, input, stopAt, context.compacted ? onSnapshotSkipped : null);
+  private InputFeed open(Start start, long stopAt) {
+    // The earliest record is inside a snapshot, but a later start has not asked for all records.
+    boolean skips = context.compacted && start != Values.Edge.EARLIEST;
+    var feed = new InputFeed(context.feeds, input, stopAt, skips ? this::logSkip : null);
     loop.execute(
         () -> {
           feed.open(start);
@@ -209,7 +205,7 @@ final class PartitionConsumer {
       if (!shard.acceptsAppends()) {
         return false;
       }
-      // The retry then begins at this batch, and the advice names the value that it will find.
+      // The retry then begins at this batch, and a skip finds the record as the first unread one.
       storeNoted();
       throw failed(blame(step, thrown), thrown);
     }
@@ -246,7 +242,7 @@ final class PartitionConsumer {
     String text = "the handler failed on offset %d: %s".formatted(first, thrown);
     // A program that is stopping fails on sound records too.
     boolean stopping = member.isClosing() || thrown instanceof InterruptedException;
-    return stopping ? text : text + "; " + advise("to skip the record", step.end());
+    return stopping ? text : text + Advice.skip(group, input, first, step.end().topicId());
   }
 
   private void store(Position position) {
@@ -259,62 +255,26 @@ final class PartitionConsumer {
       }
       throw e;
     }
-    storedValue = value;
     stored = position;
   }
 
-  private void onInputFailed(Failure failure) throws InterruptedException, PartitionFailure {
+  private void onInputFailed(Failure failure) throws PartitionFailure {
     QuorumException error = failure.toRefusal();
     if (FAILURES_OF_TOPIC.contains(failure.reason())
         || failure.code() == Status.Code.UNIMPLEMENTED) {
       loop.execute(() -> member.fail(error));
     } else if (stored != null && GONE.contains(failure.reason())) {
       String position = StoredPosition.format(stored);
-      throw unusable("the position " + position + " is gone: " + failure.reason(), failure);
+      throw unusable("the position " + position + " is gone: " + failure.reason() + ": ", failure);
+    } else if (failure.is("OFFSET_OUT_OF_RANGE")) {
+      throw unusable("the group has no position, and ", failure);
     } else {
       throw failed(failure.message(), error);
     }
   }
 
-  private PartitionFailure unusable(String verdict, Failure failure) throws InterruptedException {
-    String text = "%s: %s; %s".formatted(verdict, failure.message(), remedy(failure));
-    return failed(text, failure.toRefusal());
-  }
-
-  private String remedy(Failure failure) throws InterruptedException {
-    long restoredEnd = failure.number("restored_end");
-    if (stored != null && restoredEnd >= 0) {
-      return advise(
-          "to continue at the restored end", new Position(restoredEnd, 0, stored.topicId()));
-    }
-    Position first = firstRetained();
-    String purpose = START_AGAIN;
-    if (failure.is("TOPIC_REPLACED")) {
-      purpose =
-          "if the topic was restored, carry the group over (docs/consume.md, \"Carry a group over"
-              + " a restore\"); otherwise, "
-              + START_AGAIN;
-    } else if (failure.is("OFFSET_OUT_OF_RANGE")
-        && first != null
-        && first.offset() > requireNonNull(stored).offset()) {
-      purpose = "to continue at the first retained record";
-    }
-    return first == null ? Advice.withoutCommand(purpose) : advise(purpose, first);
-  }
-
-  /** Returns the position that a new group would store first, or null if no node tells it. */
-  private @Nullable Position firstRetained() throws InterruptedException {
-    InputFeed feed = open(Start.earliest(), InputFeed.PRESENT_END, snapshotEnd -> {});
-    try {
-      InputFeed.Step step = feed.take(1);
-      return step == null ? null : new Position(step.end().offset(), 0, step.end().topicId());
-    } finally {
-      loop.execute(feed::close);
-    }
-  }
-
-  private String advise(String purpose, Position next) {
-    return Advice.movePosition(purpose, group, input.topic(), requireNonNull(storedValue), next);
+  private PartitionFailure unusable(String verdict, Failure failure) {
+    return failed(verdict + failure.message() + Advice.repair(group, input), failure.toRefusal());
   }
 
   private PartitionFailure failed(String problem, Throwable cause) {
@@ -323,6 +283,6 @@ final class PartitionConsumer {
   }
 
   private String describe(String problem) {
-    return "consume %s in group %s: %s".formatted(input, group.topic(), problem);
+    return "consume %s in group %s: %s".formatted(input, group, problem);
   }
 }

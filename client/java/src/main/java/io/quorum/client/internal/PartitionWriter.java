@@ -89,7 +89,7 @@ final class PartitionWriter implements Writer {
   private Append submit(
       List<NewRecord> records,
       @Nullable Condition condition,
-      boolean waits,
+      boolean awaited,
       Consumer<Append> onDecided) {
     if (requireNonNull(records, "records").isEmpty()) {
       throw new IllegalArgumentException("records is empty; an append needs at least one");
@@ -103,19 +103,19 @@ final class PartitionWriter implements Writer {
     }
     Append append;
     try {
-      if (waits && Thread.currentThread().isInterrupted()) {
+      if (awaited && Thread.currentThread().isInterrupted()) {
         throw Failure.interrupted().toRefusal();
       }
       Checks.requestSize("the append", bytes);
-      append = new Append(loop, encoded, (int) bytes, condition, timeoutMs, onDecided);
+      append = new Append(loop, encoded, (int) bytes, condition, awaited, timeoutMs, onDecided);
       // A callback would wait for room that only its own thread can make.
       buffer.admit(append, !loop.inCallback());
     } catch (RefusedException e) {
-      if (!sequencer.stopsAtFailure) {
+      if (!sequencer.stopsAtFailureOf(awaited)) {
         throw e;
       }
       // The refusal takes its place in the queue, so that it stops exactly the later appends.
-      append = new Append(loop, List.of(), 0, null, timeoutMs, onDecided);
+      append = new Append(loop, List.of(), 0, null, awaited, timeoutMs, onDecided);
       append.refusal = Failure.of(e);
       buffer.admit(append, false);
     }

@@ -16,8 +16,6 @@ import io.quorum.v1.LeadServiceGrpc;
 import io.quorum.v1.ListOffsetsRequest;
 import io.quorum.v1.ListOffsetsResponse;
 import io.quorum.v1.LogServiceGrpc;
-import io.quorum.v1.ReadRequest;
-import io.quorum.v1.ReadResponse;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -101,27 +99,6 @@ final class Requests {
   static UnaryCall<?, ListOffsetsResponse> ends(
       Cluster cluster, String topic, List<Integer> partitions) {
     return ends(cluster, topic, partitions, new AtomicInteger());
-  }
-
-  /** Lets a node judge a position that has a topic id and an epoch. */
-  static UnaryCall<?, ReadResponse> readAt(Cluster cluster, TopicPartition place, Position at) {
-    return new UnaryCall<>(cluster, LogServiceGrpc.getReadMethod()) {
-      @Override
-      ReadRequest request(String clusterId, com.google.protobuf.Duration timeout) {
-        return ReadRequest.newBuilder()
-            .setTopic(place.topic())
-            .setPartition(place.partition())
-            .setOffset(at.offset())
-            .setTopicId(at.topicId())
-            .setLastEpoch(at.lastEpoch())
-            .setRestoredOffsets(true)
-            .setMaxRecords(1)
-            .setLinearizable(true)
-            .setTimeout(timeout)
-            .setClusterId(clusterId)
-            .build();
-      }
-    };
   }
 
   /** Returns the read barriers by rising partition. */

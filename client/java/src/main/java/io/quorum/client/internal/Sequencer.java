@@ -46,7 +46,7 @@ final class Sequencer {
   }
 
   final TopicPartition place;
-  final boolean stopsAtFailure;
+  private final boolean stopsAtFailure;
   private final Cluster cluster;
   private final long topicId;
   private final @Nullable Owner owner;
@@ -103,12 +103,20 @@ final class Sequencer {
     }
   }
 
+  /**
+   * Whether no later append may commit after this one has failed. A shard's function has not seen
+   * the failure of a send, and its later appends may depend on that send. Any thread may ask.
+   */
+  boolean stopsAtFailureOf(boolean awaited) {
+    return stopsAtFailure || (owner != null && !awaited);
+  }
+
   void add(Append append) {
     if (closed != null) {
       append.fail(closed);
       return;
     }
-    if (stopsAtFailure) {
+    if (stopsAtFailureOf(append.awaited)) {
       append.beforeFailure = failure -> stopAt(append, failure);
     }
     append.timer.set(append.deadline - Time.now(), () -> abandon(append, retry.timeout()));

@@ -8,6 +8,7 @@ import io.quorum.client.Start;
 import io.quorum.client.Tail;
 import io.quorum.client.TailEvent;
 import io.quorum.client.TailMany;
+import io.quorum.client.TailOptions;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -31,6 +32,7 @@ final class TailSet implements TailMany, Resource {
   private static final int EVENT_OVERHEAD = 150;
 
   private final ClientCore client;
+  private final TailOptions options;
   private final TailMultiplexer multiplexer;
   private final ReentrantLock lock = new ReentrantLock();
   private final Condition arrived = lock.newCondition();
@@ -41,8 +43,9 @@ final class TailSet implements TailMany, Resource {
   private long bufferedBytes;
   private @Nullable Failure closed;
 
-  TailSet(ClientCore client) {
+  TailSet(ClientCore client, TailOptions options) {
     this.client = client;
+    this.options = requireNonNull(options, "options");
     multiplexer = new TailMultiplexer(client.cluster, false);
   }
 
@@ -56,7 +59,7 @@ final class TailSet implements TailMany, Resource {
               client.cluster, topic, partition, new AtomicInteger(), client.timeoutMs);
       fixed = Start.from(new Position(end.offset(), 0, end.topicId()));
     }
-    var part = new Part(Cursor.ofTail(place, fixed));
+    var part = new Part(place, fixed);
     lock.lock();
     try {
       checkOpen();
@@ -193,6 +196,9 @@ final class TailSet implements TailMany, Resource {
     private final TailMultiplexer.Subscription subscription;
     // The events of the message that the loop is reading.
     private List<TailEvent> incoming = new ArrayList<>();
+    // Whether the user has nothing yet that a reset would make wrong or incomplete.
+    private boolean fresh;
+    private @Nullable Failure overtaken;
     // The lock guards the fields below.
     private List<TailEvent> events = new ArrayList<>();
     private long bytes;
@@ -200,19 +206,33 @@ final class TailSet implements TailMany, Resource {
     private @Nullable Position polled;
     private @Nullable Failure failure;
 
-    Part(Cursor cursor) {
-      this.cursor = cursor;
+    Part(TopicPartition place, Start start) {
+      cursor = Cursor.ofTail(place, start);
+      cursor.allowStale(options.staleOk());
+      fresh = start == Values.Edge.EARLIEST;
       polled = cursor.position();
       subscription = multiplexer.newSubscription(cursor, this);
     }
 
     @Override
     public void onEvent(TailEvent event) {
+      if (event instanceof TailEvent.Reset reset && !fresh && !options.resets()) {
+        String text =
+            "%s no longer has the records below offset %d; to go on behind a Reset, set resets in TailOptions";
+        overtaken = Failure.gone(text.formatted(cursor.place, reset.offset()));
+      }
+      fresh &= event instanceof TailEvent.Reset || event instanceof TailEvent.SnapshotEnd;
       incoming.add(event);
     }
 
     @Override
     public void onMessage(int size) {
+      if (overtaken != null) {
+        // The message began with the reset, so the position stays before the gap.
+        subscription.cancel();
+        onFailure(overtaken);
+        return;
+      }
       List<TailEvent> news = incoming;
       incoming = new ArrayList<>();
       update(

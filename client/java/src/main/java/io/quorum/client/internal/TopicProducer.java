@@ -23,12 +23,13 @@ import java.util.concurrent.atomic.AtomicBoolean;
 
 /** The {@link Producer}. Any thread may call this class. */
 final class TopicProducer implements Producer, Resource {
+  private static final Failure CLOSED = Failure.closed("producer");
+
   private final ClientCore client;
   private final TopicDescription topic;
   private final AppendBuffer buffer;
   private final boolean stopAtFailure;
   private final Map<Integer, Sequencer> sequencers = new ConcurrentHashMap<>();
-  private final AtomicBoolean warnedOfAlso = new AtomicBoolean();
   private final AtomicBoolean warnedOfGrowth = new AtomicBoolean();
   private volatile boolean hashesKeys;
 
@@ -79,12 +80,24 @@ final class TopicProducer implements Producer, Resource {
   @Override
   public void close() {
     client.loop.checkNotInCallback();
-    Failure closed = Failure.closed("producer");
-    buffer.close(closed);
+    refuseAppends();
+    drain();
+  }
+
+  void refuseAppends() {
+    buffer.close(CLOSED);
+  }
+
+  /** Flushes, and ends the producer. */
+  void drain() {
     try {
-      buffer.flush();
+      if (client.loop.inCallback()) {
+        buffer.flushInCallback();
+      } else {
+        buffer.flush();
+      }
     } finally {
-      client.loop.execute(() -> abort(closed));
+      client.loop.execute(() -> abort(CLOSED));
     }
   }
 
@@ -113,12 +126,15 @@ final class TopicProducer implements Producer, Resource {
     ByteString key = Checks.keyOfAlso(record);
     if (state instanceof Values.Key read && read.hashedOver() > 0) {
       int home = Partitioner.partitionIn(topic, key, read.hashedOver());
-      if (home != state.partition() && !warnedOfAlso.getAndSet(true)) {
-        Log.write(
-            Level.WARNING,
-            ("a key of also belongs to partition %d, but the batch goes to %d, where a get would"
-                    + " not find it; keep such keys in one partition, and name it in each get")
-                .formatted(home, state.partition()));
+      if (home != state.partition()) {
+        String text =
+            "a key of also belongs to partition %d, but the batch goes to %d, where a get would"
+                + " not find it; keep such keys in one partition, and name it in each get";
+        throw Failure.local(
+                Status.Code.INVALID_ARGUMENT,
+                "INVALID_REQUEST",
+                text.formatted(home, state.partition()))
+            .toRefusal();
       }
     }
   }
