@@ -48,7 +48,8 @@ class ConsumeSnapshotTest {
     reset(SnapshotKind.SNAPSHOT_KIND_RESTORED);
     ScriptedNode.show(input, record(4));
     assertEquals(
-        "consume t:0 in group group: the group has no position, and a snapshot has replaced the records below offset 9; run: quorumctl seek --group=group --repair -- t:0",
+        "consume t:0 in group group: the group has no position, and a snapshot has replaced the"
+            + " records below offset 9; run: quorumctl seek --group=group --repair -- t:0",
         errors.take().getMessage());
     assertFalse(node.hasBatch());
   }

@@ -218,7 +218,8 @@ final class TailSet implements TailMany, Resource {
     public void onEvent(TailEvent event) {
       if (event instanceof TailEvent.Reset reset && !fresh && !options.resets()) {
         String text =
-            "%s no longer has the records below offset %d; to go on behind a Reset, set resets in TailOptions";
+            "%s no longer has the records below offset %d; to go on behind a Reset, set resets"
+                + " in TailOptions";
         overtaken = Failure.gone(text.formatted(cursor.place, reset.offset()));
       }
       fresh &= event instanceof TailEvent.Reset || event instanceof TailEvent.SnapshotEnd;

@@ -11,7 +11,8 @@ class AdviceTest {
     var input = new TopicPartition("-in", 3);
     assertEquals("; run: quorumctl seek --group=-g --repair -- -in:3", Advice.repair("-g", input));
     assertEquals(
-        "; to skip the record, run: quorumctl seek --group=g --skip=5 --topic-id=18446744073709551615 -- -in:3",
+        "; to skip the record, run: quorumctl seek --group=g --skip=5"
+            + " --topic-id=18446744073709551615 -- -in:3",
         Advice.skip("g", input, 5, -1));
     assertEquals(
         "; to grow the group, run: quorumctl topic alter --partitions=2 --force -- -g",
