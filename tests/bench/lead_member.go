@@ -35,8 +35,11 @@ func create(nodes, topic string, partitions uint32) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	client := must(quorum.Connect(ctx, nodes))
+	// The owners are fenced, so a short grace is safe.
+	options := &quorum.TopicOptions{Partitions: partitions, Replicas: 3,
+		Config: map[string]string{"lead.grace.ms": "300"}}
 	// The cluster may not count all its nodes yet, and a large topic may outlast one call.
-	for options := (&quorum.TopicOptions{Partitions: partitions, Replicas: 3}); ; {
+	for {
 		err := client.CreateTopic(ctx, topic, options)
 		if err == nil || errors.Is(err, quorum.ErrTopicExists) {
 			break

@@ -104,14 +104,14 @@ class Backlog:
             return self._result(self._java)
 
     def cat(self, value_bytes: int, *launcher: str) -> Run:
-        """Runs the side's `quorumctl consume -- cat` into a file."""
+        """Runs the side's `quorumctl consume --batch=1000 -- cat` into a file."""
         printed = self.cluster.folder / "printed"
         with self.group() as group:
             began = time.monotonic()
             cpu = cpu_of(self.cluster.spawn("consume", [
                 "sh", "-c", 'exec "$@" >"$0"', printed, *launcher, self.side.quorumctl, "consume",
                 "t", "-o", "raw", f"--bootstrap={self.cluster.addresses(0)}", f"--group={group}",
-                "--until-end", "--", "cat"]))
+                "--batch=1000", "--until-end", "--", "cat"]))
             seconds = time.monotonic() - began
         if (records := printed.stat().st_size // (value_bytes + 1)) != self.records:
             raise Failure(f"consume has printed {records} of {self.records} records")

@@ -16,7 +16,7 @@ CASES = {"far": FAR_CASES, "keys": KEY_CASES + FAULT_CASES,
          "streams": tuple(streams.CASES), "groups": tuple(groups.CASES),
          "tenants": ("control-plane",),
          "consumers": ("takeover", "silent-node", "backlog", "stuck"),
-         "locks": ("turns", "far-turns", "order", "frozen-waiter", "old-clients", "waiters"),
+         "locks": ("turns", "far-turns", "order", "frozen-waiter", "waiters"),
          "history": ("history-calls", "history-idle", "history-watcher", "undo"),
          "leases": ("locks", "import", "expiry", "idle-leases", "holders")}
 ALL_CASES = [case for own in CASES.values() for case in own]

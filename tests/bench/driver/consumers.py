@@ -51,7 +51,8 @@ class Bench:
 
     def new_group(self, cluster: Quorum) -> str:
         self.groups += 1
-        self.create(cluster, f"group{self.groups}", "--config=cleanup.policy=compact")
+        self.create(cluster, f"group{self.groups}",
+                    "--config=cleanup.policy=compact --config=lead.grace.ms=300")
         return f"group{self.groups}"
 
     def go(self, cluster: Quorum, *words: object) -> list[object]:
@@ -118,8 +119,8 @@ class Bench:
                 "go_consume": lambda: self.go(cluster, "drain", self.new_group(cluster)),
                 "quorumctl_tail": lambda: self.quorumctl(cluster, "tail", "--until-end"),
                 "quorumctl_consume": lambda: self.quorumctl(
-                    cluster, "consume", f"--group={self.new_group(cluster)}", "--until-end", "--",
-                    "cat")}
+                    cluster, "consume", f"--group={self.new_group(cluster)}", "--batch=1000",
+                    "--until-end", "--", "cat")}
             for kind in self.session.turns(list(readers)):
                 with self.session.attempt(f"backlog, {kind}"):
                     self.read_all("quorum", kind, readers[kind]())

@@ -16,9 +16,10 @@ from keys import CALLED_KEYS, MANY_CALLERS, VALUE_BYTES, await_idle
 from processes import Failure, Run, peak_bytes
 from session import Session
 
-TOPICS = {"with": "--keys --config=history.ms=1d", "without": "--keys"}
-# The default of history.bytes.
+# A larger history would take minutes to fill with single Puts.
 HISTORY_BYTES = 32 << 20
+TOPICS = {"with": f"--keys --config=history.ms=1d --config=history.bytes={HISTORY_BYTES}",
+          "without": "--keys"}
 # Together they exceed the segment.bytes of --keys.
 MISSED_WRITES, MISSED_BYTES = 1000, 8 << 10
 # A leader keeps compacted records for 10 s.

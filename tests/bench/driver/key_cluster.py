@@ -1,7 +1,7 @@
 """The clusters of the runs that use tests/bench/keys_load."""
 
 import contextlib
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 import clients
@@ -13,7 +13,7 @@ from session import Session
 
 # A longer loop would show nothing new.
 LOOP_SECONDS_MAX = 3
-# The balancer would move leaders. Programs of 0.4.0 know this flag too.
+# The balancer would move leaders.
 FLAGS = ("--balance-after-ms=0",)
 # The ports of six clusters fit between each other.
 PORT_SHIFTS = (0, 3, 6, 30, 33, 36)
@@ -70,6 +70,8 @@ class Case:
     def __init__(self, session: Session, run: str, name: str) -> None:
         self.session, self._run, self._name = session, run, name
         self.sides = session.sides if "quorum" in session.options.systems else []
+        # Further flags of quorumd for all clusters of the case.
+        self.flags: Sequence[str] = ()
         self.systems = [side.name for side in self.sides] + ["etcd"] * ("etcd" in session.peers)
 
     def row(self, system: str) -> str:
@@ -85,7 +87,7 @@ class Case:
         session = self.session
         place = replace(session.place, base_port=session.place.base_port + port_shift)
         side = session.sides[system == "against"]
-        side = replace(side, flags=[*FLAGS, *flags, *side.flags])
+        side = replace(side, flags=[*FLAGS, *self.flags, *flags, *side.flags])
         cluster: Cluster
         if system == "etcd":
             cluster = Etcd(system, session.peers[system], place)

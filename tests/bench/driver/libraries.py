@@ -20,7 +20,7 @@ def _output(what: str, *words: object) -> bytes:
     return done.stdout
 
 
-def tree_of_commit(session: Session, commit: str) -> Path:
+def _tree_of_commit(session: Session, commit: str) -> Path:
     """The libraries of a commit, with today's benchmark. The path stays, so Go's cache serves."""
     tree = session.place.folder / f"sources-{commit}"
     archive = _output(f"reading commit {commit} from git", "git", "-c", "safe.directory=*",
@@ -40,7 +40,7 @@ def tree_of(session: Session, side: Programs) -> Path:
     if not (found := re.search(r"\(commit ([0-9a-f]{7,})\b", version)):
         raise Failure(f"{side.quorumd} names no commit, so its libraries are unknown; build it in "
                       "a clone, or with QUORUM_COMMIT")
-    return tree_of_commit(session, found[1])
+    return _tree_of_commit(session, found[1])
 
 
 def build_module(name: str, program: Path, tree: Path = Path()) -> Path:

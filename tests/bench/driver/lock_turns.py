@@ -19,15 +19,12 @@ from key_cluster import Case, KeyCluster, run_cases
 from processes import Process, Run
 from session import Session
 
-# The libraries that wait without the queue.
-RELEASES = {"0.6.0": "247e625", "0.7.0": "137e0a5"}
 FAR_MS = 60
 OUTSIDER = 4
 # Four nodes do not fit between the usual shifts.
 PORT_SHIFTS = {"quorum": 0, "against": 5, "etcd": 30}
 LINK_PORT_SHIFT = 29
 WAITERS = 12
-SHARED_HOLD_MS, SHARED_SECONDS = 50, 3
 # Half a thousand writes a second at each node, which is less than the waiters' calls.
 WRITE_QUOTA = "512KiB"
 
@@ -65,9 +62,9 @@ def _addresses(one: KeyCluster, count: int, without_leader: bool = False) -> lis
     return [one.cluster.address(nodes[number % len(nodes)]) for number in range(count)]
 
 
-def _client(one: KeyCluster, key: int, *words: object, library: str = "") -> Process:
+def _client(one: KeyCluster, key: int, *words: object) -> Process:
     """A side has its own library, and etcd has the program of this tree."""
-    library = library or ("against" if one.cluster.name == "against" else "quorum")
+    library = "against" if one.cluster.name == "against" else "quorum"
     return one.cluster.spawn("lock_load", [_program(one.session, library),
                                            "quorum" if one.is_quorum else "etcd", "live", key,
                                            *words], True)
@@ -152,27 +149,6 @@ def _frozen_waiter(case: Case) -> None:
                 one.note("lock_frozen", _result(client))
 
 
-def _old_clients(case: Case) -> None:
-    session = case.session
-    for version, commit in RELEASES.items():
-        libraries.build_module("lock_load", _program(session, version),
-                               libraries.tree_of_commit(session, commit))
-    with _started(case, ["quorum"]) as (one,):
-        for version in session.turns(list(RELEASES)):
-            key, addresses = next(_keys), _addresses(one, 2, without_leader=True)
-            with contextlib.ExitStack() as stack:
-                pair = [stack.enter_context(_client(one, key, "share", address,
-                                                    f"{SHARED_HOLD_MS}ms", f"{SHARED_SECONDS}s",
-                                                    library=library))
-                        for address, library in zip(addresses, (version, "quorum"), strict=True)]
-                for client in pair:
-                    client.hear(lead.WAIT_SECONDS)
-                for client in pair:
-                    client.say("")
-                old, new = (_result(client)["turns"] for client in pair)
-            one.note(f"lock_beside_{version}", {"ratio": old / new if new else float("inf")})
-
-
 def _waiters(case: Case) -> None:
     with case.started("secure") as one:
         # The client's grant covers this name.
@@ -191,7 +167,6 @@ def locks(session: Session) -> None:
     for side in session.sides:
         libraries.build_module("lock_load", _program(session, side.name),
                                libraries.tree_of(session, side))
-    own = {"order": _orders, "frozen-waiter": _frozen_waiter, "old-clients": _old_clients,
-           "waiters": _waiters}
+    own = {"order": _orders, "frozen-waiter": _frozen_waiter, "waiters": _waiters}
     both = {name: partial(_turns, contests) for name, contests in CONTESTS.items()}
     run_cases(session, "locks", {**both, **own} if "quorum" in session.options.systems else both)

@@ -70,7 +70,7 @@ TABLES = {
         *(Row(f"{name} reads {{records:,}} records, s", "seconds", {"run": kind}, ("nats",), 1,
               {"run": "go_consume"})
           for kind, name in (("go_consume", "Go's `Consume`"),
-                             ("quorumctl_consume", "`quorumctl consume -- cat`"))),
+                             ("quorumctl_consume", "`quorumctl consume --batch=1000 -- cat`"))),
         Row("`quorumctl tail` reads them without a group, s", "seconds", {"run": "quorumctl_tail"},
             digits=1),
         Row("`kill -9` of a member to its successor's first batches, ms", "ms",

@@ -7,7 +7,7 @@ from tables import marked, median, number, of_kind, spread, table
 
 PAUSES = {"takeover": "`kill -9` of a member to its successor's first batches, ms",
           "silent_node": "longest pause of a member whose node goes silent, ms"}
-READERS = {"go": "Go's `Consume`", "quorumctl": "`quorumctl consume -- cat`"}
+READERS = {"go": "Go's `Consume`", "quorumctl": "`quorumctl consume --batch=1000 -- cat`"}
 
 
 def _backlog(runs: Sequence[Run], reader: str) -> Iterator[list[str]]:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from keys import APPENDERS, CALLERS, MANY_CALLERS, WATCHERS
 from leases import ABANDONED_TTL, FAULTS, HOLDER_TTL, HOLDERS
-from lock_turns import FAR_MS, RELEASES
+from lock_turns import FAR_MS
 from outages import CALLERS_OF, OPEN_RATE, SHORT_SILENCE_MS, SILENCES
 from processes import Run
 from tables import RATE, cell, figure, number, of_kind, player, table
@@ -107,8 +107,6 @@ ROWS = [
     Row("of {waiters} waiters, overtaken", "lock_order", "overtaken", combine=max),
     Row("the same through a killed leader", "lock_failover", "overtaken", combine=max),
     Row("delay behind a frozen waiter, ms", "lock_frozen", "first_ms"),
-    *(Row(f"turns of a client of {version} / a new one's", f"lock_beside_{version}", "ratio", 2)
-      for version in RELEASES),
     Row("of {locks} held locks, lost beside {waiters:,} waiters", "lock_waiters", "lost",
         combine=max),
     Row("the same under a write quota", "lock_quota", "lost", combine=max),

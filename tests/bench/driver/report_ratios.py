@@ -45,7 +45,7 @@ STREAMS = [
     Ratio("Mbit/s that the link of 100 really carried", "far-events", "write", "link_mbit"),
     Ratio("backlog of events: a tail, records/s", "event-backlog", "tail"),
     *_backlog("one-backlog", "on 1 partition"), *_backlog("wide-backlog", "on 12 partitions"),
-    Ratio("`consume -- cat` on 12 partitions, records/s", "cat", "cat"),
+    Ratio("`consume --batch=1000 -- cat` on 12 partitions, records/s", "cat", "cat"),
     *(Ratio(f"a node's peak MiB in {part}", part, kind, "peak_mib") for part, kind in _MEMORY)]
 GROUPS = [
     Ratio("s for a backlog, if each 20th call fails / none", "flaky-handler", "failing", "seconds",

@@ -8,7 +8,7 @@ import contextlib
 import os
 import time
 from collections.abc import Callable, Iterator
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
 
@@ -18,7 +18,7 @@ import libraries
 import values
 import writers
 from backlogs import VALUE_BYTES, Backlog
-from clusters import NODES, Cluster, Kafka, Load
+from clusters import NODES, Cluster, Kafka, Load, Programs
 from far_clusters import Delays, FarQuorum, NarrowQuorum
 from key_cluster import Case, KeyCluster, run_cases
 from keys import MANY_CALLERS
@@ -39,6 +39,16 @@ CAT_SHARE = 0.3
 
 def _events(session: Session) -> Path:
     return session.place.folder / "events"
+
+
+def _compressed(work: Callable[[Case], None], case: Case) -> None:
+    """Only events gain by it, and Kafka's producer compresses them too."""
+    case.flags = ("--compress-batches=true",)
+    work(case)
+
+
+def _with_flags(case: Case, side: Programs) -> Programs:
+    return replace(side, flags=[*case.flags, *side.flags])
 
 
 def _rate(load: Load, has_events: bool, case: Case) -> None:
@@ -70,7 +80,7 @@ def _far_events(case: Case) -> None:
     """The followers share the leader's bandwidth."""
     session = case.session
     for side in session.turns(case.sides):
-        cluster = NarrowQuorum(session, side, session.place)
+        cluster = NarrowQuorum(session, _with_flags(case, side), session.place)
         with _linked(case, cluster, RTT_MS):
             cluster.proxy.bytes_per_second = NARROW_MBIT * 1e6 / 8
             # Plain batches take over a second to commit, and end in waves.
@@ -91,7 +101,7 @@ def _size(folder: Path, *suffixes: str) -> int:
 def _event_bytes(case: Case) -> None:
     session = case.session
     for side in session.turns(case.sides, min(3, session.options.rounds)):
-        cluster = FarQuorum(session, side, session.place)
+        cluster = FarQuorum(session, _with_flags(case, side), session.place)
         with _linked(case, cluster, 0):
             written, sent = _written(cluster), cluster.link_bytes()
             records = backlogs.fill(cluster, _events(session), session.options.records // 2)
@@ -202,8 +212,10 @@ def _kafka(session: Session) -> None:
 
 CASES: dict[str, Callable[[Case], None]] = {
     "lone-appends": partial(_rate, Load(), False), "puts": _puts,
-    "events": partial(_rate, DEEP, True), "random": partial(_rate, DEEP, False),
-    "far-events": _far_events, "event-bytes": _event_bytes, "event-backlog": _event_backlog,
+    "events": partial(_compressed, partial(_rate, DEEP, True)),
+    "random": partial(_rate, DEEP, False), "far-events": partial(_compressed, _far_events),
+    "event-bytes": partial(_compressed, _event_bytes),
+    "event-backlog": partial(_compressed, _event_backlog),
     "one-backlog": partial(_backlog, 1), "wide-backlog": partial(_backlog, PARTITIONS),
     "cat": _cat}
 

@@ -1,7 +1,6 @@
 package main
 
-// The verbs that call LogService, so that they also work with the programs of 0.4.0. Each gets the
-// numbers that `verbs` names.
+// The verbs that call LogService. Each gets the numbers that `verbs` names.
 
 import (
 	"context"

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
@@ -213,9 +212,7 @@ func (q quorumStore) committer(ctx context.Context) writer {
 			Condition: &pb.TxnRequest_Condition_IfVersion{IfVersion: version}}}
 		return untilOutcome(ctx, func(retry bool) (string, error) {
 			answer, err := q.commits.Commit(ctx, &pb.CommitRequest{Txn: txn, Producer: stamp, Retry: retry})
-			if status.Code(err) == codes.Unimplemented {
-				return q.putIf(ctx, key, version)
-			} else if err != nil {
+			if err != nil {
 				return "", conditionError(err)
 			}
 			return answer.Txn.Entries[0].Version, nil

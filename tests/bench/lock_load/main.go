@@ -1,5 +1,5 @@
 // The client in the run `locks` of ./dev bench: separate clients take one lock, with KV.Lock or
-// with etcd's Mutex. It must also build with the Go library of 0.6.0.
+// with etcd's Mutex.
 //
 //	lock_load (quorum | etcd) TOPIC KEY turns HOST:PORT,... HOLD TURNS
 //	lock_load (quorum | etcd) TOPIC KEY share HOST:PORT,... HOLD LENGTH
@@ -107,7 +107,7 @@ func turns(clients []locker, words []string) any {
 		"least_share": float64(slices.Min(counts)) / float64(turns)}
 }
 
-// share counts the turns that the clients get in a given time, beside those of another process.
+// share counts the turns that the clients get in a given time.
 func share(clients []locker, words []string) any {
 	ask("ready")
 	holders := compete(clients, must(time.ParseDuration(words[0])))
