@@ -1,59 +1,49 @@
 package quorum
 
-// The commands that errors suggest. Each is safe to paste into bash, also late or twice.
+// The commands that errors suggest. Each is safe to paste into a shell, also late or twice.
 
 import (
-	"bytes"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 )
 
-const suggestedValueBytesMax = 1 << 10
+var topicNameCharacters = regexp.MustCompile(`^[\w.-]{1,249}$`)
 
-var plainWord = regexp.MustCompile(`^[\w.:/@%+=,-]+$`)
-
-// commandLine takes the options as they are, and quotes the operands if they need it.
-func commandLine(verb, options string, operands ...string) string {
-	words := make([]string, len(operands))
-	for i, operand := range operands {
-		if words[i] = operand; !plainWord.MatchString(operand) {
-			words[i] = shellQuoted(operand)
-		}
-	}
-	if slices.ContainsFunc(operands, func(o string) bool { return strings.HasPrefix(o, "-") }) {
-		return fmt.Sprintf("quorumctl %s %s -- %s", verb, options, strings.Join(words, " "))
-	}
-	return fmt.Sprintf("quorumctl %s %s %s", verb, strings.Join(words, " "), options)
+func isInvalidTopicName(name string) bool {
+	return !topicNameCharacters.MatchString(name) || name == "." || name == ".." ||
+		strings.HasPrefix(name, "__")
 }
 
-func shellQuoted(text string) string {
-	unprintable := func(r rune) bool { return r < ' ' || r > '~' }
-	if !strings.ContainsFunc(text, unprintable) {
-		return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+// suggest returns the end of a message, or nothing if one of the command's topics has an invalid
+// name. Valid names need no quotes. The purpose may be empty.
+func suggest(purpose, command string, topics ...string) string {
+	if slices.ContainsFunc(topics, isInvalidTopicName) {
+		return ""
 	}
-	quoted := []byte("$'")
-	for _, b := range []byte(text) {
-		if unprintable(rune(b)) || b == '\\' || b == '\'' {
-			quoted = fmt.Appendf(quoted, `\x%02x`, b)
-		} else {
-			quoted = append(quoted, b)
-		}
+	if purpose != "" {
+		purpose += ", "
 	}
-	return string(quoted) + "'"
+	return "; " + purpose + "run: quorumctl " + command
 }
 
-const startAgainAdvice = `see docs/consume.md, "Start again"`
+func creationAdvice(group string, partitions uint32) string {
+	return suggest("to create a group", fmt.Sprintf("topic create --partitions=%d "+
+		"--config=cleanup.policy=compact --config=segment.bytes=1MiB --config=lead.grace.ms=300 -- %s",
+		partitions, group), group)
+}
 
-// positionAdvice suggests a write of a position, on the condition that the group still has the
-// stored bytes.
-func positionAdvice(
-	purpose string, group partitionName, input string, position Position, stored []byte,
-) string {
-	if len(stored) == 0 || len(stored) > suggestedValueBytesMax || bytes.IndexByte(stored, 0) >= 0 {
-		return startAgainAdvice
-	}
-	return purpose + ", run: " + commandLine("put", "--if-value="+shellQuoted(string(stored)),
-		group.String(), input, string(formatPosition(position)))
+func growthAdvice(group string, partitions uint32) string {
+	return suggest("",
+		fmt.Sprintf("topic alter --partitions=%d --force -- %s", partitions, group), group)
+}
+
+func repairAdvice(group string, at partitionName) string {
+	return suggest("", fmt.Sprintf("seek --group=%s --repair -- %s", group, at), group, at.topic)
+}
+
+func skipAdvice(group string, at partitionName, topicID uint64, offset int64) string {
+	return suggest("to skip the record", fmt.Sprintf("seek --group=%s --skip=%d --topic-id=%d -- %s",
+		group, offset, topicID, at), group, at.topic)
 }

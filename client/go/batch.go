@@ -256,7 +256,7 @@ func (w *Writer) attemptOnce(ctx context.Context, f *flight, try attempt, alone 
 		return g.sendAlone(ctx, try)
 	}
 	posted := g.post(try)
-	if !f.sentAt.IsZero() && !w.stamp.named && !f.appends[0].apart {
+	if !f.sentAt.IsZero() && !w.named && !f.appends[0].apart {
 		w.openWindow(posted)
 	}
 	return posted.await(ctx)
@@ -339,7 +339,7 @@ func (w *Writer) handleFailure(batch []*Pending, failure *Error, v verdict) *Err
 func (w *Writer) commit(f *flight, answer *pb.AppendBatchResponse_Committed) {
 	w.buffer.mutex.Lock()
 	defer w.buffer.mutex.Unlock()
-	if !w.stamp.named {
+	if !w.named {
 		w.window.noteCommit(f, answer.GetLeaderId())
 	}
 	w.lastFailure, w.concurrent = nil, len(f.appends)+len(w.queue) > 1

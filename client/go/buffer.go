@@ -89,6 +89,8 @@ type buffer struct {
 	// Ends when the producer or its client is closed.
 	life context.Context
 	end  context.CancelCauseFunc
+	// Guards enlist.
+	firstSend sync.Once
 
 	// Also guards the queues of the writers.
 	mutex  sync.Mutex
@@ -107,6 +109,20 @@ func newBuffer(c *Client, options ProducerOptions) *buffer {
 		budget: semaphore.NewWeighted(int64(options.BufferBytes))}
 	b.life, b.end = context.WithCancelCause(c.life)
 	return b
+}
+
+// enlist lets [Client.Close] flush the buffer. A buffer without a Send needs no flush, because a
+// caller awaits each of its appends.
+func (b *buffer) enlist() {
+	c := b.client
+	// Close sets its flag before it reads the set, so one of the two notices the other.
+	c.senders.Store(b, nil)
+	context.AfterFunc(b.life, func() { c.senders.Delete(b) })
+	if c.closing.Load() {
+		b.mutex.Lock()
+		defer b.mutex.Unlock()
+		b.closed = true
+	}
 }
 
 // memory adds the objects around the append, its records and their headers to its bytes.

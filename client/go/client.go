@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -42,6 +43,8 @@ type Client struct {
 	newTopics newTopics
 	// The set of open producers that have placed a key by its hash.
 	hashingProducers sync.Map
+	// The set of open buffers that have taken a Send.
+	senders sync.Map
 	// The set of buffers with failed Sends that are not logged yet.
 	unheard sync.Map
 	// By topic: see notePlacement.
@@ -52,7 +55,10 @@ type Client struct {
 	// The node that has taken the last change of a topic.
 	changedAt atomic.Int32
 
-	// Ends at Close.
+	// Set when Close begins.
+	closing atomic.Bool
+	closed  sync.Once
+	// Ends when Close has flushed.
 	life context.Context
 	end  context.CancelCauseFunc
 	// Orders the start of a goroutine and Close, and guards warnedAt.
@@ -191,24 +197,47 @@ func clientAddresses(cluster *pb.DescribeClusterResponse) (addresses []string) {
 // Conn returns the connection, for the stubs of the package quorum/v1. They have all other calls.
 func (c *Client) Conn() *grpc.ClientConn { return c.connection }
 
-// Close ends all producers, tails and tables of the client with [ErrClosed], and waits for their
-// goroutines. Appends that were not sent are refused, and those on their way become unknown. So
-// close or flush the producers first. Close logs the failed Sends that nobody has awaited, in one
-// line for each producer.
-func (c *Client) Close() error {
-	c.mutex.Lock()
-	first := c.life.Err() == nil
-	c.end(ErrClosed)
-	c.mutex.Unlock()
-	c.goroutines.Wait()
-	// The process may end before their timers fire.
-	for b := range c.unheard.Range {
-		b.(*buffer).logUnheard()
+// Close refuses new Sends, and flushes all producers and shards. It returns the failure of a Send
+// as [Producer.Flush] does, and also logs those that nobody has awaited. An outage delays it by one
+// [ProducerOptions.Timeout] in all. To abandon the Sends of a producer, first close that with a
+// context that has ended.
+//
+// Close then ends all calls, tails and tables of the client with [ErrClosed], and waits for their
+// goroutines. A second call waits for the first, and returns nil.
+func (c *Client) Close() (err error) {
+	c.closed.Do(func() {
+		err = c.drainSenders()
+		c.mutex.Lock()
+		c.end(ErrClosed)
+		c.mutex.Unlock()
+		c.goroutines.Wait()
+		// The process may end before their timers fire.
+		for b := range c.unheard.Range {
+			b.(*buffer).logUnheard()
+		}
+		err = cmp.Or(err, c.connection.Close())
+	})
+	return err
+}
+
+// drainSenders returns the gravest failure of a Send that no Flush has returned.
+func (c *Client) drainSenders() (failed error) {
+	c.closing.Store(true)
+	results, count := make(chan error), 0
+	for key := range c.senders.Range {
+		b := key.(*buffer)
+		count++
+		go func() {
+			if b.options.Timeout == shardAppendTimeout {
+				defer time.AfterFunc(defaultTimeout, func() { b.end(ErrClosed) }).Stop()
+			}
+			results <- b.drain(context.Background())
+		}()
 	}
-	if !first {
-		return nil
+	for range count {
+		failed = graver(failed, <-results)
 	}
-	return c.connection.Close()
+	return failed
 }
 
 // spawn starts a goroutine that Close waits for. It returns false if the client is closed.

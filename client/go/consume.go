@@ -12,8 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 )
 
 const (
@@ -61,7 +59,8 @@ type Batch struct {
 // partitions. Its members share the partitions evenly. The options may be nil.
 //
 // A compacted input needs history.ms. The group gets its changes, not its state: a deletion is a
-// record without a value, and a partition without a stored position starts behind its snapshot.
+// record without a value. If a snapshot has replaced the earliest records, a partition without a
+// stored position fails with [ErrRecordsGone], unless [ConsumeOptions.Start] is a time or latest.
 //
 // The function handle gets the batches of one partition in order, and those of different partitions
 // concurrently. Its success stores the position behind the batch, and nothing else does. So each
@@ -78,8 +77,9 @@ type Batch struct {
 // An error of handle pauses only its partition, as with [LeadOptions.RestartOnError], but a stored
 // batch resets the backoff. The retries advance to a bad record, and the error then has the command
 // that skips it. A stored position that the log no longer has also pauses its partition, because
-// Consume never skips a record by itself. Consume logs a warning if a batch outlasts
-// lead.timeout.ms, and while it is blocked, like [Client.Lead].
+// Consume never skips a record by itself. That error has the command that repairs the position.
+// Consume logs a warning if a batch outlasts lead.timeout.ms, and while it is blocked, like
+// [Client.Lead].
 //
 // When ctx ends, Consume starts no further batch, hands its partitions over, and returns nil. The
 // context of handle ends only when the partition is lost, so a stop or a rebalance repeats nothing
@@ -222,31 +222,27 @@ func (k *consumer) checkTopics(ctx context.Context) *Error {
 			"remove a change before the group has read it; set history.ms with quorumctl topic alter")
 	}
 	group, failure := k.client.describeForKeys(ctx, k.group)
+	partitions := input.PartitionCount
 	if failure != nil && failure.Is(ErrNotFound) {
-		failure.Message = "the group's topic does not exist; " + k.creation(k.group, input)
+		failure.Message = "the group's topic does not exist" + creationAdvice(k.group, partitions)
 	}
-	switch partitioner := group.GetConfig()["key.partitioner"]; {
+	switch {
 	case failure != nil:
 		return failure
 	case group.Config["cleanup.policy"] != "compact":
-		return invalid("the group's topic needs cleanup.policy=compact; " + k.creation("NAME", input))
-	case partitioner != "" && partitioner != "none":
+		return invalid("the group's topic needs cleanup.policy=compact" +
+			creationAdvice("NAME", partitions))
+	case hasPartitioner(group.Config):
 		return invalid("the group's topic has key.partitioner, but each of its partitions needs the " +
-			"same key; " + k.creation("NAME", input))
-	case group.PartitionCount < input.PartitionCount:
-		return invalid(fmt.Sprintf("the topic has %d partitions, but the group has only %d; run: %s",
-			input.PartitionCount, group.PartitionCount, commandLine("topic alter",
-				fmt.Sprintf("--partitions=%d --force", input.PartitionCount), k.group)))
+			"same key" + creationAdvice("NAME", partitions))
+	case group.PartitionCount < partitions:
+		return invalid(fmt.Sprintf("the topic has %d partitions, but the group has only %d%s",
+			partitions, group.PartitionCount, growthAdvice(k.group, partitions)))
 	}
-	k.count.Store(input.PartitionCount)
+	k.count.Store(partitions)
 	k.compacted.Store(policy == "compact")
 	k.keepsStandbys.Store(group.Config["lead.standbys"] == "1")
 	return nil
-}
-
-func (*consumer) creation(group string, input *pb.TopicDescription) string {
-	return "to create a group, run: " + commandLine("topic create", fmt.Sprintf("--partitions=%d "+
-		"--config=cleanup.policy=compact --config=segment.bytes=1MiB", input.PartitionCount), group)
 }
 
 func (k *consumer) watchTopics(ctx context.Context) {

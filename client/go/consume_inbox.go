@@ -7,6 +7,7 @@ package quorum
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 )
@@ -14,11 +15,9 @@ import (
 const consumeBatchBytes = 1 << 20
 
 var (
-	errAtEnd       = errors.New("the partition has reached its end")
-	errInboxFull   = errors.New("the inbox is full")
-	errSnapshot    = errors.New("the log begins with a snapshot")
-	errNoPositions = errors.New("the log begins with a snapshot whose records have no positions; " +
-		"a restored topic needs nodes of version 0.8.0 or newer")
+	errAtEnd     = errors.New("the partition has reached its end")
+	errInboxFull = errors.New("the inbox is full")
+	errSnapshot  = errors.New("the log begins with a snapshot")
 )
 
 // missingRecords is [ErrRecordsGone] with its reason.
@@ -35,10 +34,9 @@ type inbox struct {
 	recordsFull int
 	// No record at or above it enters; may be nil.
 	end *Position
-	// Whether a start without a position goes on behind a snapshot. It then calls onSkip, which may
-	// be nil, with the snapshot's end.
-	skipsSnapshot bool
-	onSkip        func(end int64)
+	// If this is set, a start without a position goes on behind a snapshot, and calls it with the
+	// snapshot's end.
+	onSkip func(end int64)
 	// Has a value if there may be news.
 	changed chan struct{}
 	// Only the taker sets it, and only while no feed runs.
@@ -124,11 +122,13 @@ func (in *inbox) signal() {
 }
 
 func (in *inbox) entry(entry Entry) error {
-	if entry.Next.Offset == 0 {
-		return errNoPositions
-	}
 	in.mutex.Lock()
 	defer in.mutex.Unlock()
+	if entry.Next.Offset == 0 {
+		// A snapshot's records have no positions, so each failure would have to begin it again.
+		return missingRecords(fmt.Sprintf("the group has no position, and a snapshot has replaced "+
+			"the records below offset %d", orZero(in.feed.cursor.snapshotEnd)))
+	}
 	if in.first == nil {
 		// Each epoch begins with a control record, so the record before has the same epoch.
 		in.first = &Position{entry.Next.TopicID, entry.Offset, entry.Next.LastEpoch}
@@ -167,11 +167,9 @@ func (in *inbox) reset(reset Reset) error {
 	switch {
 	case in.first != nil:
 		return missingRecords(reset.explain())
-	case reset.Snapshot && in.skipsSnapshot:
+	case reset.Snapshot && in.onSkip != nil:
 		in.last = Position{TopicID: in.feed.cursor.next.TopicID, Offset: reset.Offset}
-		if in.onSkip != nil {
-			in.tails.client.logAsync(func() { in.onSkip(reset.Offset) })
-		}
+		in.tails.client.logAsync(func() { in.onSkip(reset.Offset) })
 		return errSnapshot
 	}
 	return nil

@@ -58,13 +58,11 @@ func TestEveryEndButALossStoresTheNotedPosition(t *testing.T) {
 		"bad record": func(c *consuming) {
 			c.bring(recordsAt(6, 1, 1))
 			(<-c.handled).finish(io.EOF)
-			expectSuffix(c.t, <-c.failures, positionAt(7)+"' --if-value='"+positionAt(6)+"'")
+			expectSuffix(c.t, <-c.failures, "--skip=6 --topic-id=7 -- in:1")
 		},
 		"gone": func(c *consuming) {
 			c.bring(trimmedAt(9))
-			c.awaitNextTail()
-			c.bring(progressAt(9, 1), recordAt(9, "k", "v"))
-			expectSuffix(c.t, <-c.failures, "--if-value='"+positionAt(6)+"'")
+			expectEqual(c.t, strings.Contains((<-c.failures).Error(), positionAt(6)+" is gone"), true)
 		},
 	} {
 		intervalTest(t, name == "end", func(c *consuming) {

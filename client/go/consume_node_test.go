@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -74,9 +73,16 @@ func TestAGroupResumesWhereItStopped(t *testing.T) {
 	// The bad record starves no other partition.
 	write(0, "0", "1", "2", "3", "4", "5", "6", "7", "8", "9")
 	skip := run("g", quorum.Start{}, "0123456789")
-	check(follow(t, client, skip))
+	var poison quorum.Entry
+	for poison = range client.Tail(ctx, "in", 1, nil) {
+		if string(poison.Value) == "poison" {
+			break
+		}
+	}
+	expectEnding(t, skip, fmt.Sprintf("run: quorumctl seek --group=g --skip=%d --topic-id=%d -- in:1",
+		poison.Offset, poison.Next.TopicID))
+	seek(t, client, 1, poison.Next.Offset)
 	check(run("g", quorum.Start{}, "g"))
-	expect(t, follow(t, client, skip), quorum.ErrConflict)
 
 	check(client.DeleteTopic(ctx, "in"))
 	check(client.CreateTopic(ctx, "in", nil))
@@ -84,20 +90,34 @@ func TestAGroupResumesWhereItStopped(t *testing.T) {
 	write(0, "h", "i")
 	gone := run("g", quorum.FromLatest(), "")
 	expect(t, gone, quorum.ErrTopicReplaced)
-	check(follow(t, client, gone))
+	expectEnding(t, gone, "run: quorumctl seek --group=g --repair -- in:0")
+	seek(t, client, 0, 0)
 	check(run("g", quorum.FromLatest(), "hi"))
 }
 
-// follow does what the `quorumctl put` at the end of an error would do.
-func follow(t *testing.T, client *quorum.Client, advice error) error {
-	words := quorum.WordsOfAdvice(t, fmt.Sprint(advice))
-	group, index, _ := strings.Cut(words[1], ":")
-	kv := client.KVWith(group, &quorum.KVOptions{Partition: new(uint32(must(strconv.Atoi(index))))})
-	stored := []byte(strings.TrimPrefix(words[4], "--if-value="))
-	_, err := kv.Txn(t.Context(), quorum.Txn{
-		Conditions: []quorum.Condition{{Key: words[2], IfValue: stored}},
-		Puts:       []quorum.Put{{Key: words[2], Value: []byte(words[3])}}})
-	return err
+func expectEnding(t *testing.T, err error, want string) {
+	t.Helper()
+	if !strings.HasSuffix(fmt.Sprint(err), want) {
+		t.Errorf("got %v, want %s at its end", err, want)
+	}
+}
+
+// seek stores a position of the group "g".
+func seek(t *testing.T, client *quorum.Client, partition uint32, offset int64) {
+	kv := client.KVWith("g", &quorum.KVOptions{Partition: &partition})
+	must(kv.Put(t.Context(), "in", fmt.Appendf(nil, `{"offset":%d}`, offset), nil))
+}
+
+func TestANewGroupFailsOnKeysThatAreCompacted(t *testing.T) {
+	ctx, client := t.Context(), quorumtest.Start(t).Connect(t)
+	check(client.CreateTopic(ctx, "in", &quorum.TopicOptions{Config: map[string]string{
+		"cleanup.policy": "compact", "history.ms": "1000", "segment.bytes": "4096"}}))
+	check(client.CreateTopic(ctx, "g", &quorum.TopicOptions{Config: compacted}))
+	compactNow(t, client, "in", must(must(client.Producer(ctx, "in", nil)).Put(ctx, "k", nil)).Next)
+	_, err := consumeAll(t, client, "g", quorum.Start{})
+	expect(t, err, quorum.ErrRecordsGone)
+	expectEnding(t, err, "run: quorumctl seek --group=g --repair -- in:0")
+	must(consumeAll(t, client, "g", quorum.FromLatest()))
 }
 
 func TestAGroupGetsEachChangeOfAKey(t *testing.T) {
@@ -138,11 +158,11 @@ func TestConsumeRefusesTopicsThatDoNotFit(t *testing.T) {
 		want         string
 	}{
 		{topic: "missing", group: "small", want: "UNKNOWN_TOPIC_OR_PARTITION"},
-		{topic: "in", group: "missing", want: "quorumctl topic create missing --partitions=2"},
+		{topic: "in", group: "missing", want: "--config=lead.grace.ms=300 -- missing"},
 		{topic: "in", group: "in", want: "the topic itself"},
 		{topic: "in", group: "plain", want: "needs cleanup.policy=compact"},
 		{topic: "in", group: "keys", want: "has key.partitioner"},
-		{topic: "in", group: "small", want: "quorumctl topic alter small --partitions=2 --force"},
+		{topic: "in", group: "small", want: "quorumctl topic alter --partitions=2 --force -- small"},
 		{topic: "small", group: "keys", want: "; set history.ms with quorumctl topic alter"},
 		{"in", "g", quorum.ConsumeOptions{BatchRecords: -1}, "BatchRecords"},
 		{"in", "g", quorum.ConsumeOptions{StoreInterval: -1}, "StoreInterval"},

@@ -24,9 +24,8 @@ type consumption struct {
 	reading context.Context
 	// Ends only at a loss.
 	acting context.Context
-	// The position in the group's topic, nil if it has none; and the value that it was read from.
-	stored      *Position
-	storedBytes []byte
+	// The position in the group's topic, nil if it has none.
+	stored *Position
 	// The position behind the batches that are handled but not stored, or nil; and when it is due.
 	noted *Position
 	due   time.Time
@@ -78,17 +77,9 @@ func (p *consumption) mayGoOn() bool {
 	return p.running.Err() == nil
 }
 
-func (p *consumption) newInbox() *inbox {
-	return &inbox{tails: p.tails, at: p.at, skipsSnapshot: p.compacted.Load(),
-		recordsFull: max(p.options.BatchRecords, defaultBatchRecords), changed: make(chan struct{}, 1)}
-}
-
 func (p *consumption) run() *Error {
-	in := p.newInbox()
-	in.onSkip = func(end int64) {
-		p.client.logger().Warn("quorum: the group has no position, and starts behind the snapshot, "+
-			"which holds no changes", "partition", p.at.String(), "group", p.group, "offset", end)
-	}
+	in := &inbox{tails: p.tails, at: p.at,
+		recordsFull: max(p.options.BatchRecords, defaultBatchRecords), changed: make(chan struct{}, 1)}
 	if p.options.UntilEnd {
 		if p.at.index >= p.firstCount {
 			p.finished.Store(p.at.index, p.shard.Token())
@@ -107,6 +98,12 @@ func (p *consumption) run() *Error {
 	start, failure := p.load(orZero(in.end).TopicID)
 	if failure != nil {
 		return p.explain(failure)
+	}
+	if start != (Start{}) && p.compacted.Load() {
+		in.onSkip = func(end int64) {
+			p.client.logger().Warn("quorum: the group has no position, and starts behind the snapshot, "+
+				"which holds no changes", "partition", p.at.String(), "group", p.group, "offset", end)
+		}
 	}
 	in.open(start)
 	defer in.close()
@@ -153,7 +150,7 @@ func (p *consumption) await(in *inbox) {
 	in.await(ctx)
 }
 
-// finish follows the end of the inbox. It stores first, because advice names the stored value.
+// finish follows the end of the inbox. It stores first, so that a repair starts at the right place.
 func (p *consumption) finish(ended *Error) *Error {
 	if failure := p.storeNoted(); failure != nil {
 		return failure
@@ -173,10 +170,10 @@ func (p *consumption) load(topicID uint64) (Start, *Error) {
 	} else if !found {
 		return p.options.Start, nil
 	}
-	p.storedBytes = value
 	position, err := parsePosition(value)
 	if err != nil {
-		return Start{}, &Error{Code: codes.FailedPrecondition, cause: badPosition{err}}
+		return Start{}, &Error{Code: codes.FailedPrecondition,
+			cause: badPosition{fmt.Errorf("the stored value %.100q is no position: %w", value, err)}}
 	}
 	p.stored = &position
 	end, failure := p.endOf(p.reading, p.at.index, cmp.Or(position.TopicID, topicID))
@@ -193,7 +190,32 @@ func (p *consumption) load(topicID uint64) (Start, *Error) {
 	default:
 		return From(position), nil
 	}
-	return Start{}, cmp.Or(p.lossBelow(position), &Error{cause: missingRecords(why)})
+	return Start{}, &Error{cause: missingRecords(why)}
+}
+
+// explain adds the remedy to a failure to read. It returns nil if the reading was merely stopped.
+func (p *consumption) explain(failure *Error) *Error {
+	if !p.mayGoOn() {
+		return nil
+	}
+	explained, gone := *failure, "the earliest position is gone"
+	if p.stored != nil {
+		gone = fmt.Sprintf("the position %s is gone", formatPosition(*p.stored))
+	}
+	switch cause := failure.cause.(type) {
+	case badPosition:
+		explained.cause, explained.Message = nil, cause.Error()
+	case missingRecords:
+		explained.Code, explained.Message = codes.OutOfRange, string(cause)
+		explained.cause = fmt.Errorf("%s: %w", gone, ErrRecordsGone)
+	default:
+		if p.stored == nil || !failure.Is(ErrTopicReplaced) && !failure.Is(ErrRecordsLost) {
+			return failure
+		}
+		explained.cause = errors.New(gone)
+	}
+	explained.Message += repairAdvice(p.group, p.at)
+	return &explained
 }
 
 func (p *consumption) process(entries []Entry, limit *batchLimit) *Error {
@@ -217,8 +239,8 @@ func (p *consumption) process(entries []Entry, limit *batchLimit) *Error {
 		// A stop says nothing about the record.
 		err = fmt.Errorf("the handler failed on offset %d: %w", first, err)
 	default:
-		err = fmt.Errorf("the handler failed on offset %d: %w; %s", first, err,
-			p.advise("to skip the record", next))
+		err = fmt.Errorf("the handler failed on offset %d: %w%s", first, err,
+			skipAdvice(p.group, p.at, next.TopicID, first))
 	}
 	return &Error{Code: codes.Aborted, cause: err}
 }
@@ -255,12 +277,11 @@ func (p *consumption) storeNoted() *Error {
 }
 
 func (p *consumption) store(position Position) *Error {
-	value := formatPosition(position)
-	if _, err := p.shard.Put(p.acting, p.topic, value); err != nil {
+	if _, err := p.shard.Put(p.acting, p.topic, formatPosition(position)); err != nil {
 		failure := *err.(*Error)
 		failure.Message = "cannot store the position in the group's topic: " + failure.Message
 		return &failure
 	}
-	p.stored, p.storedBytes = &position, value
+	p.stored = &position
 	return nil
 }

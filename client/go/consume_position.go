@@ -12,6 +12,9 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 )
 
+// badPosition says why the stored value is no position.
+type badPosition struct{ error }
+
 var positionFields = []string{"topicId", "topic_id", "offset", "lastEpoch", "last_epoch"}
 
 // formatPosition does not use protojson, whose spaces vary on purpose.

@@ -62,7 +62,6 @@ func consumeTest(
 		c.inputCount.Store(count)
 		// The tables then take the member's own commits.
 		c.epoch, c.client.admin = 1, groupAdmin{c.client.admin, &c.inputCount, nil}
-		c.client.log = restoredLog{c.client.log}
 		for _, prepare := range preparations {
 			prepare(c)
 		}
@@ -211,45 +210,36 @@ func TestTheErrorOfAHandlerNeverEndsTheCall(t *testing.T) {
 	})
 }
 
+const repair = "; run: quorumctl seek --group=group --repair -- in:1"
+
 func TestAPositionThatIsGoneIsNeverOverwritten(t *testing.T) {
-	const expired = "; to continue at the first retained record"
-	const repeats = "to start at the first retained record, which repeats every record"
-	trimmed := []any{progressAt(8, 1), recordAt(9, "k", "v")}
 	for _, bad := range []struct {
 		stored string
 		step   any
 		want   error
-		// What a tail from the earliest record gets, and the advice that follows.
-		earliest      []any
-		advice, first string
 	}{
-		{positionAt(3), trimmedAt(8), ErrRecordsGone, trimmed, expired, `"7","offset":"9"`},
-		{positionAt(3), snapshotUpTo(9), ErrRecordsGone,
-			[]any{progressAt(0, 0), snapshotUpTo(9), restoredAt(4, "a")}, expired, `"7","offset":"4"`},
-		{`{"offset": 6}`, snapshotUpTo(9), ErrRecordsGone,
-			[]any{progressAt(0, 0), snapshotUpTo(9), restoredAt(4, "a")}, repeats, `"7","offset":"4"`},
-		{positionAt(3), lost, ErrRecordsLost, trimmed, "; " + repeats, `"7","offset":"9"`},
-		{`{"topicId":"6","offset":"3"}`, replaced, ErrTopicReplaced, trimmed,
-			`"Carry a group over a restore"); otherwise, ` + repeats, `"7","offset":"9"`},
-		{positionAt(22), nil, ErrRecordsGone, trimmed, "; " + repeats, `"7","offset":"9"`},
-		{"17", nil, nil, trimmed, "; " + repeats, `"7","offset":"9"`},
+		{positionAt(3), trimmedAt(8), ErrRecordsGone},
+		{positionAt(3), snapshotUpTo(9), ErrRecordsGone},
+		{`{"offset": 6}`, snapshotUpTo(9), ErrRecordsGone},
+		{positionAt(3), lost, ErrRecordsLost},
+		{`{"topicId":"6","offset":"3"}`, replaced, ErrTopicReplaced},
+		{positionAt(22), nil, ErrRecordsGone},
+		{"17", nil, nil},
 	} {
 		consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
 			if c.grant(bad.stored); bad.step != nil {
 				c.awaitTail()
 				c.bring(bad.step, recordAt(9, "k", "v"))
 			}
-			expectEqual(c.t, c.awaitNextTail().GetEarliest(), true)
-			c.bring(bad.earliest...)
 			err := <-c.failures
 			if bad.want != nil {
 				expectError(c.t, err, bad.want)
 			}
-			expectSuffix(c.t, err, bad.advice+`, run: quorumctl put group:1 in '{"topicId":`+bad.first+
-				`}' --if-value='`+bad.stored+"'")
+			expectSuffix(c.t, err, repair)
 			expectEqual(c.t, strings.Contains(err.Error(), "is gone"), bad.want != nil)
+			expectEqual(c.t, strings.Contains(err.Error(), `"17" is no position`), bad.want == nil)
 			expectEqual(c.t, c.sizes()+c.stored(), "[]")
-			expectEqual(c.t, len(c.result), 0)
+			expectEqual(c.t, len(c.result)+len(c.manys), 0)
 		})
 	}
 }
@@ -261,18 +251,10 @@ func expectSuffix(t *testing.T, err error, want string) {
 	}
 }
 
-func TestNoCommandIsSuggestedWithoutTheFirstRetainedRecord(t *testing.T) {
-	consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
-		c.grant("17")
-		c.live(diagnosisTimeout)
-		expectSuffix(c.t, <-c.failures, `; see docs/consume.md, "Start again"`)
-	})
-}
-
 func TestASkipIsSuggestedOnlyIfTheRecordMayBeBad(t *testing.T) {
 	const stored = `{"offset": 3, "topicId": 7}`
-	skip := "EOF; to skip the record, run: quorumctl put group:1 in '" + positionAt(4) +
-		"' --if-value='" + stored + "'"
+	const skip = "EOF; to skip the record, run: quorumctl seek --group=group --skip=3 --topic-id=7 " +
+		"-- in:1"
 	for _, failure := range []struct {
 		err     error
 		stopped bool
@@ -295,8 +277,33 @@ func ofKeys(c *consuming) {
 		map[string]string{"cleanup.policy": "compact", "history.ms": "1"}}
 }
 
-func TestAGroupOnKeysStartsBehindTheSnapshot(t *testing.T) {
+func TestANewGroupNeverSkipsTheRecordsOfASnapshot(t *testing.T) {
+	for _, topic := range []func(*consuming){ofKeys, func(*consuming) {}} {
+		consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
+			c.grant("")
+			c.awaitTail()
+			c.bring(progressAt(0, 0), snapshotUpTo(9), inSnapshot(4, "state", "x"))
+			err := <-c.failures
+			expectError(c.t, err, ErrRecordsGone)
+			expectSuffix(c.t, err, "a snapshot has replaced the records below offset 9"+repair)
+			expectEqual(c.t, c.sizes()+c.stored(), "[]")
+		}, topic)
+	}
+}
+
+func TestANewGroupPassesAnEmptySnapshot(t *testing.T) {
 	consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
+		c.grant("")
+		c.awaitTail()
+		c.bring(progressAt(0, 0), snapshotUpTo(9),
+			parse[pb.TailResponse](`snapshot_end {next_offset: 9}`), recordAt(9, "k", "v"))
+		expectEqual(c.t, c.sizes(), "[1]")
+		expectEqual(c.t, c.stored(), positionAt(9)+" "+positionAt(10))
+	}, ofKeys)
+}
+
+func TestAGroupOnKeysThatStartsAtATimeStartsBehindTheSnapshot(t *testing.T) {
+	consumeTest(t, ConsumeOptions{Start: FromTime(time.UnixMilli(5))}, 2, func(c *consuming) {
 		c.grant("")
 		c.awaitTail()
 		// The log is compacted again while the tail is reopened.
@@ -311,45 +318,8 @@ func TestAGroupOnKeysStartsBehindTheSnapshot(t *testing.T) {
 		expectEqual(c.t, c.stored(), positionAt(9)+" "+positionAt(10))
 
 		c.bring(snapshotUpTo(15))
-		c.awaitNextTail()
-		c.bring(progressAt(0, 0), snapshotUpTo(15))
-		c.awaitNextTail()
-		c.bring(recordAt(16, "k", "v"))
-		expectSuffix(c.t, <-c.failures, `to continue at the first retained record, run: quorumctl put `+
-			`group:1 in '{"topicId":"7","offset":"16"}' --if-value='`+positionAt(10)+"'")
+		expectSuffix(c.t, <-c.failures, repair)
 	}, ofKeys)
-}
-
-// restoredLog refuses a Read that has all that a node needs to notice a loss.
-type restoredLog struct{ pb.LogServiceClient }
-
-var lostByRestore = nodeError(codes.DataLoss, "RECORDS_LOST", "restored_end", "18")
-
-func (restoredLog) Read(
-	_ context.Context, r *pb.ReadRequest, _ ...grpc.CallOption,
-) (*pb.ReadResponse, error) {
-	if r.RestoredOffsets && r.GetPartition() == 1 &&
-		(Position{r.GetTopicId(), r.GetOffset(), r.GetLastEpoch()} == Position{7, 21, 1}) {
-		return nil, lostByRestore
-	}
-	return &pb.ReadResponse{}, nil
-}
-
-func TestAGroupAheadOfABackupIsToldTheRestoredEnd(t *testing.T) {
-	// The new log has not reached the first position, and has passed the second.
-	for _, offset := range []int{21, 19} {
-		consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
-			if c.grant(positionAt(offset)); offset == 19 {
-				c.awaitTail()
-				c.bring(lostByRestore)
-			}
-			err := <-c.failures
-			expectError(c.t, err, ErrRecordsLost)
-			expectSuffix(c.t, err, "; to continue at the restored end, run: quorumctl put group:1 in "+
-				`'{"topicId":"7","offset":"18"}' --if-value='`+positionAt(offset)+"'")
-			expectEqual(c.t, c.sizes()+c.stored(), "[]")
-		})
-	}
 }
 
 func TestAConsumerWaitsForALateRenewalOrTheEndOfItsShard(t *testing.T) {
@@ -409,13 +379,6 @@ func TestAConsumerOfRestoredRecords(t *testing.T) {
 			expectEqual(c.t, c.stored(), positionAt(4)+" "+positionAt(5))
 		})
 	}
-	consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
-		c.grant("")
-		c.awaitTail()
-		c.bring(opening, snapshotUpTo(9), inSnapshot(4, "a", "from an older node"))
-		expectError(c.t, <-c.failures, errNoPositions)
-		expectEqual(c.t, c.sizes()+c.stored(), "[]")
-	})
 }
 
 func TestATailHasPositionsAmongRestoredRecords(t *testing.T) {
@@ -454,7 +417,7 @@ func TestASurplusPartitionWaitsAndSkipsNoRecord(t *testing.T) {
 
 func TestAnErrorOfAWholeTopicEndsTheCall(t *testing.T) {
 	for want, fail := range map[string]func(*consuming){
-		"quorumctl topic alter group --partitions=3": func(c *consuming) {
+		"quorumctl topic alter --partitions=3 --force -- group": func(c *consuming) {
 			c.inputCount.Store(3)
 			c.live(topicCheckInterval)
 			// One node may lag.

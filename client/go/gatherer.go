@@ -32,8 +32,6 @@ const (
 	streamIdleMax     = 500 * time.Millisecond
 	requestBytesMax   = 1 << 20
 	requestBatchesMax = 1000
-	// How long no stream is tried after a node did not know the call.
-	unaryFallbackTime = time.Minute
 )
 
 // attempt is one try of one batch. Its entry never changes, because a request may outlast its
@@ -121,9 +119,8 @@ type gatherer struct {
 	// The workers that will look at the queue before they send anything.
 	waking int
 	// The requests without an answer, and those of them that count.
-	inFlight   int
-	counted    int
-	unaryUntil time.Time
+	inFlight int
+	counted  int
 }
 
 func (c *Client) gathererOf(node int32) *gatherer {
@@ -230,7 +227,7 @@ func (g *gatherer) serve(stream *appendStream, tries []*attempt, bytes int) {
 	for _, try := range tries {
 		p.moves, p.expiries = max(p.moves, try.pace.moves), max(p.expiries, try.pace.expiries)
 	}
-	answer, r, failure := g.exchange(stream, g.requestOf(tries), p)
+	answer, r, failure := stream.exchange(g.client, g.node, g.requestOf(tries), p)
 	entries := entriesOf(answer)
 	for _, try := range tries {
 		if failure != nil {
@@ -321,25 +318,6 @@ func (g *gatherer) requestOf(tries []*attempt) *pb.AppendBatchRequest {
 	}
 	request.Timeout = durationpb.New(timeout)
 	return request
-}
-
-// exchange uses the stream, or AppendBatch while the cluster has an older node.
-func (g *gatherer) exchange(
-	stream *appendStream, request *pb.AppendBatchRequest, p pace,
-) (*pb.AppendBatchResponse, *route, *Error) {
-	g.mutex.Lock()
-	older := time.Now().Before(g.unaryUntil)
-	g.mutex.Unlock()
-	if !older {
-		answer, r, failure := stream.exchange(g.client, g.node, request, p)
-		if failure == nil || failure.Code != codes.Unimplemented {
-			return answer, r, failure
-		}
-		g.mutex.Lock()
-		g.unaryUntil = time.Now().Add(unaryFallbackTime)
-		g.mutex.Unlock()
-	}
-	return g.call(g.client.life, request, routeOptions{pace: p})
 }
 
 func (g *gatherer) call(

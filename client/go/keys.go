@@ -105,12 +105,9 @@ func (c *Client) scan(ctx context.Context, request *pb.GetRequest) (*pb.GetRespo
 		// One lost attempt may be a frozen node. Two suggest a large value.
 		w.pace.transfer = w.pace.moves+w.pace.expiries >= 2
 		answer, failure, again := invokeOnce(ctx, c, &w, limit+answerGrace, c.log.Get, request)
-		switch e := orZero(failure); {
-		case e.Code == codes.DeadlineExceeded && e.Reason != "":
+		if e := orZero(failure); e.Code == codes.DeadlineExceeded && e.Reason != "" {
 			// The scan of a large partition must get the time to finish.
 			limit = min(2*limit, defaultTimeout)
-		case e.Code == codes.Unimplemented:
-			failure.Message = "Get needs nodes of 0.4.0 or later; upgrade them, or use a table"
 		}
 		return answer, failure, again
 	})
@@ -119,8 +116,8 @@ func (c *Client) scan(ctx context.Context, request *pb.GetRequest) (*pb.GetRespo
 // CompareAndSet sets the key of a state, unless the key was written after the state was read. Nil
 // counts as an empty value. Further records go into the same batch in the state's partition, and
 // their keys must be unchanged since that read too. If all gets of this client in the topic have
-// hashed their keys, a record that hashes to another partition causes one warning, because no such
-// get would find it.
+// hashed their keys, a record that hashes to another partition is refused, because no such get
+// would find it.
 //
 // After [ErrConflict], nothing was written: get the key, and decide again. After [ErrUnknown], the
 // update may still commit, so deciding again could apply it twice.
@@ -143,7 +140,6 @@ func (p *Producer) appendIfUnchanged(
 	if failure := p.checkUpdate(state, records); failure != nil {
 		return Committed{}, failure.with(ErrRefused).during("compare-and-set in " + p.topic)
 	}
-	p.warnOfMisplacedKeys(state, records[1:])
 	w := p.Partition(state.Partition)
 	return w.finish(ctx, w.enqueue(ctx, &Pending{expected: &state.Next.Offset, sameKeys: true,
 		leaderEpoch: unlessZero(state.Next.LastEpoch), apart: true}, records))
@@ -158,22 +154,18 @@ func (p *Producer) checkUpdate(state KeyState, records []Record) *Error {
 			"the state has the topic id %d, and the producer %d", state.Next.TopicID, p.topicID)}
 	case slices.ContainsFunc(records, func(r Record) bool { return r.Key == nil }):
 		return invalid("each record needs a key")
+	case p.misplacesKeys(state, records):
+		return invalid("a further key hashes to another partition, so a get would not find it; " +
+			"if you place keys yourself, get the state with GetOptions.Partition")
 	}
 	return checkPosition("KeyState.Next", state.Next)
 }
 
-// warnOfMisplacedKeys must not refuse them, because a table or a tail does find such keys.
-func (p *Producer) warnOfMisplacedKeys(state KeyState, also []Record) {
+// misplacesKeys reports whether no get of this client would find one of the further records. A
+// caller that has named a partition places keys itself.
+func (p *Producer) misplacesKeys(state KeyState, records []Record) bool {
 	noted, _ := p.buffer.client.hashedOver.Load(p.topic)
 	placed, _ := noted.(partitioner)
 	elsewhere := func(r Record) bool { return placed.partitionOf(r.Key) != state.Partition }
-	if placed.partitions == 0 || elsewhere(rowRecord(state.Key, nil)) ||
-		!slices.ContainsFunc(also, elsewhere) {
-		return
-	}
-	p.firstMisplacedKey.Do(func() {
-		p.buffer.client.logger().Warn("quorum: a further key of a compare-and-set hashes to another "+
-			"partition, so a get finds it only with GetOptions.Partition",
-			"topic", p.topic, "partition", state.Partition)
-	})
+	return placed.partitions != 0 && !elsewhere(records[0]) && slices.ContainsFunc(records, elsewhere)
 }

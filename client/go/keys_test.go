@@ -57,7 +57,7 @@ func TestGetAsksThePartitionOfTheKeyAndReturnsItsState(t *testing.T) {
 func TestGetGivesASlowScanMoreTimeAndStopsAtALastingError(t *testing.T) {
 	for final, text := range map[error]string{
 		nodeError(codes.FailedPrecondition, "SCAN_LIMIT_EXCEEDED"): "SCAN_LIMIT_EXCEEDED",
-		status.Error(codes.Unimplemented, ""):                      "needs nodes of 0.4.0",
+		status.Error(codes.Unimplemented, "no such call"):          "no such call",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var limits seen
@@ -156,13 +156,12 @@ func TestAStateOfAnotherTopicIsRefusedUnsent(t *testing.T) {
 	})
 }
 
-func TestAFurtherKeyThatHashesElsewhereCausesOneWarning(t *testing.T) {
+func TestAFurtherKeyThatHashesElsewhereIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var batches, logs seen
+		var batches seen
 		log := judging(&batches, func(context.Context, *batchEntry) error { return nil })
 		log.get = func(*pb.GetRequest) (*pb.GetResponse, error) { return &pb.GetResponse{}, nil }
-		nodes := network{}.serve(t, "first:1", plainServer(log))
-		ctx, client := patience(t), nodes.connect(t, logTo(&logs, slog.LevelWarn))
+		ctx, client := patience(t), scripted(t, log)
 		p, hashed := must(client.Producer(ctx, "t", nil)), must(client.Get(ctx, "t", "21", nil))
 		neighbour := 22
 		for PartitionOfKey(fmt.Append(nil, neighbour), 100) != hashed.Partition {
@@ -170,15 +169,10 @@ func TestAFurtherKeyThatHashesElsewhereCausesOneWarning(t *testing.T) {
 		}
 		near, far := rowRecord(fmt.Sprint(neighbour), []byte("n")), rowRecord("abc", []byte("f"))
 		must(p.CompareAndDelete(ctx, hashed, near))
-		logs.expect(t)
-		must(p.CompareAndDelete(ctx, hashed, far))
-		must(p.CompareAndDelete(ctx, hashed, far))
+		expectError(t, errorIn(p.CompareAndDelete(ctx, hashed, far)), ErrRefused)
 		named := must(client.Get(ctx, "t", "21", &GetOptions{Partition: &hashed.Partition}))
 		must(must(client.Producer(ctx, "t", nil)).CompareAndDelete(ctx, named, far))
-		batches.expect(t, "1/0/0 n", "1/0/2 f", "1/0/4 f", "2/0/0 f")
-		if got := logs.take(); len(got) != 1 {
-			t.Errorf("got %q", got)
-		}
+		batches.expect(t, "1/0/0 n", "2/0/0 f")
 	})
 }
 

@@ -35,8 +35,8 @@ type KVOptions struct {
 	BytesMax int64
 }
 
-// VersionAbsent is the version of a key without a value. As a condition, it means IfAbsent. So the
-// result of [KV.Get] is always a safe condition.
+// VersionAbsent is the version of a key without a value. As a condition, it means that the key is
+// absent, and so does an empty version.
 const VersionAbsent = "(absent)"
 
 // KeyEntry is the last write of a key.
@@ -44,7 +44,7 @@ type KeyEntry struct {
 	Key string
 	// Value is nil for an absent key.
 	Value []byte
-	// Version names the write, for IfVersion. It is opaque.
+	// Version names the write, for [IfVersion]. It is opaque.
 	Version string
 	// TTL is that of the write, not the time that is left. It is 0 for a permanent key.
 	TTL       time.Duration
@@ -53,7 +53,7 @@ type KeyEntry struct {
 	Token Token
 }
 
-// keyEntryOf reads both fields of the key and the value, because nodes of 0.5.0 use either.
+// keyEntryOf takes the key and the value as text or as bytes.
 func keyEntryOf(m *pb.KeyEntry) KeyEntry {
 	e := KeyEntry{Key: m.GetKey() + string(m.GetBinaryKey()), Value: m.GetBinaryValue(),
 		Version: m.Version, TTL: m.Ttl.AsDuration(), Partition: m.GetPartition(),

@@ -113,7 +113,7 @@ func (kv *KV) write(ctx context.Context, txn Txn, topicID *uint64) ([]KeyEntry, 
 	for i, entry := range answer.GetEntries() {
 		entries = append(entries, keyEntryOf(entry))
 		if i < len(txn.Puts) {
-			// A nil value would be no condition in IfValue.
+			// A nil value would mean an absent key in IfValue.
 			entries[i].Value = append([]byte{}, txn.Puts[i].Value...)
 		}
 	}

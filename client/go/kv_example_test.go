@@ -44,7 +44,7 @@ func countVisit(ctx context.Context, kv *quorum.KV) error {
 			return err
 		}
 		visits, _ := strconv.Atoi(string(entry.Value))
-		unchanged := &quorum.PutOptions{IfVersion: entry.Version}
+		unchanged := &quorum.PutOptions{If: quorum.IfVersion(entry.Version)}
 		_, err = kv.Put(ctx, "visits", fmt.Append(nil, visits+1), unchanged)
 		if !errors.Is(err, quorum.ErrConflict) {
 			return err

@@ -72,10 +72,10 @@ func (lostLock) Unwrap() error { return ErrLost }
 var errNotRenewed = errors.New("it was not renewed within its TTL")
 
 // Lock waits until it holds a key, calls work once, and deletes the key, also after a panic. The
-// topic needs key.leases=true. Waiters get the lock in their order, if the nodes have version 0.8.0
-// or newer, and outlast any outage until their context ends. A call that does not wait, or has less
-// than half a second left, takes a free lock out of turn. The lock is not reentrant: a second call
-// for the key waits for the first. The options may be nil.
+// topic needs key.leases=true. Waiters get the lock in their order, and outlast any outage until
+// their context ends. A call that does not wait, or has less than half a second left, takes a free
+// lock out of turn. The lock is not reentrant: a second call for the key waits for the first. The
+// options may be nil.
 //
 // The function's context ends with that of the caller, or with the cause [ErrLost]. The key is
 // renewed until the function returns. Lock returns ErrLost if the lock was lost by then, and
@@ -89,10 +89,7 @@ func (kv *KV) Lock(
 	if failure := l.options.check(work != nil); failure != nil {
 		return failure.with(ErrRefused).during(action)
 	}
-	turn := kv.newTurn(key)
-	failure := l.acquire(ctx, turn)
-	defer turn.end(failure == nil)
-	if failure != nil {
+	if failure := l.acquire(ctx); failure != nil {
 		l.abandon(ctx)
 		return failure.with(ErrRefused).during(action)
 	}
@@ -156,10 +153,12 @@ func (l *Lock) limits(ctx context.Context) (trying, waiting context.Context, rel
 	return ctx, waiting, func() { cancel(); unbind() }
 }
 
-func (l *Lock) acquire(ctx context.Context, turn *lockTurn) *Error {
+func (l *Lock) acquire(ctx context.Context) *Error {
 	ctx, waiting, release := l.limits(ctx)
 	defer release()
 	isWaitOver := func() bool { return waiting.Err() != nil && ctx.Err() == nil }
+	turn := l.kv.joinLine(l.key)
+	defer turn.leaveLine()
 	defer turn.beginWait(waiting)()
 	for failures := 0; ctx.Err() == nil; {
 		renews := l.value != nil

@@ -183,14 +183,14 @@ func TestAnAttemptThatAProxyHasRepeatedAcquires(t *testing.T) {
 }
 
 func TestAReleaseThatItsStampDoesNotSettleGoesOnWithout(t *testing.T) {
-	older := status.Error(codes.Unimplemented, "")
+	unserved := status.Error(codes.Unimplemented, "")
 	for _, c := range []struct {
 		answers []any
 		want    error
 	}{
 		{[]any{commitDone + " duplicate: true", conditionFalse}, nil},
-		{[]any{older, connectionLost, conditionFalse}, nil},
-		{[]any{older, conditionFalse}, ErrLost},
+		{[]any{unserved, connectionLost, conditionFalse}, nil},
+		{[]any{unserved, conditionFalse}, ErrLost},
 	} {
 		lockTest(t, func(s *lockScene) {
 			s.next("acquire", txnDone)

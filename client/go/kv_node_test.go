@@ -19,7 +19,7 @@ func TestKVWithANode(t *testing.T) {
 	for _, value := range []string{"", "\x08\x64", "\x08\xc8\x01"} {
 		before, _, err := kv.Get(ctx, "\xff")
 		check(err)
-		unchanged := &quorum.PutOptions{IfVersion: before.Version}
+		unchanged := &quorum.PutOptions{If: quorum.IfVersion(before.Version)}
 		written := must(kv.Put(ctx, "\xff", []byte(value), unchanged))
 		_, err = kv.Put(ctx, "\xff", nil, unchanged)
 		expect(t, err, quorum.ErrRefused, quorum.ErrConflict)
@@ -50,4 +50,29 @@ func TestKVWithANode(t *testing.T) {
 		}
 		return nil
 	}), quorum.ErrLost)
+}
+
+func TestAnEmptyConditionMeansThatTheKeyIsAbsent(t *testing.T) {
+	ctx, client := t.Context(), quorumtest.Start(t).Connect(t)
+	check(client.CreateTopic(ctx, "t", &quorum.TopicOptions{Config: compacted}))
+	kv := client.KV("t")
+	var unseen quorum.KeyEntry
+	for _, absent := range []quorum.Precondition{
+		quorum.IfVersion(unseen.Version), quorum.IfValue(unseen.Value), quorum.IfAbsent(),
+	} {
+		must(kv.Put(ctx, "k", []byte("rival"), &quorum.PutOptions{If: absent}))
+		_, err := kv.Put(ctx, "k", []byte("late"), &quorum.PutOptions{If: absent})
+		expect(t, err, quorum.ErrConflict)
+		expect(t, kv.Delete(ctx, "k", &quorum.DeleteOptions{If: absent}), quorum.ErrConflict)
+		check(kv.Delete(ctx, "k", &quorum.DeleteOptions{If: quorum.IfValue([]byte("rival"))}))
+	}
+	create := quorum.Txn{Conditions: []quorum.Condition{{Key: "k", IfVersion: unseen.Version}},
+		Puts: []quorum.Put{{Key: "k"}}}
+	must(kv.Txn(ctx, create))
+	_, err := kv.Txn(ctx, create)
+	expect(t, err, quorum.ErrConflict)
+	must(kv.Put(ctx, "k", nil, &quorum.PutOptions{}))
+	// An empty value is not an absent one.
+	_, err = kv.Put(ctx, "other", nil, &quorum.PutOptions{If: quorum.IfValue([]byte{})})
+	expect(t, err, quorum.ErrRefused)
 }

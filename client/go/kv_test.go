@@ -113,7 +113,7 @@ var (
 )
 
 func TestTheAttemptsAndOutcomeOfAWriteOfKeys(t *testing.T) {
-	duplicate, older := commitDone+" duplicate: true", status.Error(codes.Unimplemented, "")
+	duplicate, unserved := commitDone+" duplicate: true", status.Error(codes.Unimplemented, "")
 	fenced := refusal(codes.FailedPrecondition, "PRODUCER_FENCED")
 	retrying := grpc.WithDefaultServiceConfig(`{"methodConfig": [{"retryPolicy": {"maxAttempts": 3,
 		"initialBackoff": "0.1s", "maxBackoff": "1s", "backoffMultiplier": 1,
@@ -124,22 +124,22 @@ func TestTheAttemptsAndOutcomeOfAWriteOfKeys(t *testing.T) {
 		stamps string
 		want   error
 	}{
-		"refused first":      {[]any{throttled, commitDone}, "1/0 1/0 1/1", nil},
-		"lost answer":        {[]any{connectionLost, throttled, duplicate}, "1/0 1/0+ 1/0+ 1/1", nil},
-		"conflict":           {[]any{conditionFalse}, "1/0 1/1", ErrConflict},
-		"settled conflict":   {[]any{connectionLost, conditionFalse}, "1/0 1/0+ 1/1", ErrConflict},
-		"denied":             {[]any{denied}, "1/0 1/1", ErrRefused},
-		"denied in doubt":    {[]any{connectionLost, denied}, "1/0 1/0+ 1/1", ErrUnknown},
-		"final":              {[]any{neverKnown}, "1/0 1/1", ErrUnknown},
-		"proxy's retry":      {[]any{duplicate}, "1/0 2/0", ErrUnknown},
-		"fenced":             {[]any{fenced, commitDone}, "1/0 2/0 2/1", nil},
-		"fenced in doubt":    {[]any{connectionLost, fenced}, "1/0 1/0+ 1/1", ErrUnknown},
-		"restored":           {[]any{topicRestored, commitDone}, "1/0 1/0 1/1", nil},
-		"restored in doubt":  {[]any{connectionLost, topicRestored}, "1/0 1/0+ 1/1", ErrUnknown},
-		"older node":         {[]any{older, throttled, txnDone}, "1/0 plain plain 1/1", nil},
-		"older node is lost": {[]any{older, connectionLost}, "1/0 plain 1/1", ErrUnknown},
-		"older in doubt":     {[]any{connectionLost, older}, "1/0 1/0+ 1/1", ErrUnknown},
-		"malformed":          {[]any{""}, "1/0 1/1", ErrUnknown},
+		"refused first":       {[]any{throttled, commitDone}, "1/0 1/0 1/1", nil},
+		"lost answer":         {[]any{connectionLost, throttled, duplicate}, "1/0 1/0+ 1/0+ 1/1", nil},
+		"conflict":            {[]any{conditionFalse}, "1/0 1/1", ErrConflict},
+		"settled conflict":    {[]any{connectionLost, conditionFalse}, "1/0 1/0+ 1/1", ErrConflict},
+		"denied":              {[]any{denied}, "1/0 1/1", ErrRefused},
+		"denied in doubt":     {[]any{connectionLost, denied}, "1/0 1/0+ 1/1", ErrUnknown},
+		"final":               {[]any{neverKnown}, "1/0 1/1", ErrUnknown},
+		"proxy's retry":       {[]any{duplicate}, "1/0 2/0", ErrUnknown},
+		"fenced":              {[]any{fenced, commitDone}, "1/0 2/0 2/1", nil},
+		"fenced in doubt":     {[]any{connectionLost, fenced}, "1/0 1/0+ 1/1", ErrUnknown},
+		"restored":            {[]any{topicRestored, commitDone}, "1/0 1/0 1/1", nil},
+		"restored in doubt":   {[]any{connectionLost, topicRestored}, "1/0 1/0+ 1/1", ErrUnknown},
+		"no Commit":           {[]any{unserved, throttled, txnDone}, "1/0 plain plain 1/1", nil},
+		"no Commit, and lost": {[]any{unserved, connectionLost}, "1/0 plain 1/1", ErrUnknown},
+		"no Commit in doubt":  {[]any{connectionLost, unserved}, "1/0 1/0+ 1/1", ErrUnknown},
+		"malformed":           {[]any{""}, "1/0 1/1", ErrUnknown},
 	} {
 		for _, config := range []grpc.DialOption{grpc.EmptyDialOption{}, retrying} {
 			t.Run(name, timeless(func(t *testing.T) {
@@ -385,10 +385,9 @@ func TestBadArgumentsOfKVAreRefusedUnsent(t *testing.T) {
 		kv, calls := keyPuppet(t)
 		ctx, work := t.Context(), func(context.Context, *Lock) error { return nil }
 		for text, err := range map[string]error{
-			"has 2 of":        errorIn(kv.Put(ctx, "k", nil, &PutOptions{IfVersion: "v", IfAbsent: true})),
-			"has 0 of":        errorIn(kv.Txn(ctx, Txn{Conditions: []Condition{{Key: "k"}}})),
+			"has 2 of":        errorIn(kv.Txn(ctx, Txn{Conditions: []Condition{{"k", "v", nil, true}}})),
 			"2 MiB":           errorIn(kv.Put(ctx, "k", make([]byte, messageBytesMax), nil)),
-			"UTF-8":           kv.Delete(ctx, "k", &DeleteOptions{IfVersion: "\xff"}),
+			"UTF-8":           kv.Delete(ctx, "k", &DeleteOptions{If: IfVersion("\xff")}),
 			"LockOptions.TTL": kv.Lock(ctx, "k", &LockOptions{TTL: 15}, work),
 			"WaitMax":         kv.Lock(ctx, "k", &LockOptions{WaitMax: -1}, work),
 			"function is nil": kv.Lock(ctx, "k", nil, nil),

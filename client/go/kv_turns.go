@@ -2,10 +2,6 @@ package quorum
 
 // Decides when a waiter tries to acquire a lock. The waiters queue at the key's leader
 // (proto/quorum/v1/turn.proto). The queue only advises, so no rule here affects exclusion.
-//
-// Without a queue, the last holder would win each race. So a client uses a lock for a round, and
-// then rests until the key stays absent, which shows that the others have had their rounds too.
-// The library of 0.7.0 waits for the same gap (docs/internals/clients.md, "Taking turns").
 
 import (
 	"context"
@@ -26,18 +22,10 @@ const (
 	// A call with less time left ignores the queue, so that it still gets a free lock.
 	hurryTime = 500 * time.Millisecond
 
-	// How long a client does without the queue, after a node was too old or too busy for it.
+	// How long a client does without the queue, after a node or a proxy has refused it.
 	noQueueTime = time.Minute
 	// Without the queue, all waiters see a deletion at the same moment.
 	lockJitterMax = 10 * time.Millisecond
-	// A round is cut short once the client has met another holder.
-	lockRoundTime, racedRoundTime = 3 * time.Second, 400 * time.Millisecond
-	// The library of 0.7.0 notices a gap of 120 ms, and leaves one of 150 ms.
-	lockGapTime = 135 * time.Millisecond
-	// The last holder waits longer, so that a distant client comes first.
-	ownGapTime = 250 * time.Millisecond
-	// Other clients may leave no gap, so a rest also ends when it has reached both limits.
-	restTimeMax, restHoldersMax = 10 * time.Second, 16
 )
 
 type lockName struct {
@@ -59,14 +47,12 @@ func (l *lockLines) hasQueue() bool {
 	return !time.Now().Before(l.noQueueUntil)
 }
 
-// lockLine is shared by a client's calls for one lock. Only the first waiter asks the cluster,
+// lockLine is shared by a client's waiters for one lock. Only the first waiter asks the cluster,
 // because each wait takes a stream, and proxies limit these.
 type lockLine struct {
 	// Has a value while a waiter asks the cluster. The others block on it, in their order.
-	front chan struct{}
-	calls int
-	// Only the first waiter uses it.
-	roundEnd time.Time
+	front   chan struct{}
+	waiters int
 }
 
 // lockTurn is the place of one call in its line.
@@ -81,12 +67,11 @@ type lockTurn struct {
 	hurryAt  time.Time
 
 	isFront, called bool
-	// Whether the last attempt had a place in the queue, and whether the call has met a holder
-	// without the queue.
-	queued, raced bool
+	// Whether the last attempt had a place in the queue.
+	queued bool
 }
 
-func (kv *KV) newTurn(key string) *lockTurn {
+func (kv *KV) joinLine(key string) *lockTurn {
 	lines, name := &kv.client.lockLines, lockName{kv.topic, key, -1}
 	if kv.options.Partition != nil {
 		name.partition = int64(*kv.options.Partition)
@@ -94,11 +79,22 @@ func (kv *KV) newTurn(key string) *lockTurn {
 	lines.Lock()
 	defer lines.Unlock()
 	if lines.byName[name] == nil {
-		lines.byName[name] = &lockLine{
-			front: make(chan struct{}, 1), roundEnd: time.Now().Add(lockRoundTime)}
+		lines.byName[name] = &lockLine{front: make(chan struct{}, 1)}
 	}
-	lines.byName[name].calls++
+	lines.byName[name].waiters++
 	return &lockTurn{kv: kv, name: name, lines: lines, line: lines.byName[name], began: time.Now()}
+}
+
+// leaveLine lets the client's next waiter ask the cluster.
+func (t *lockTurn) leaveLine() {
+	if t.isFront {
+		<-t.line.front
+	}
+	t.lines.Lock()
+	defer t.lines.Unlock()
+	if t.line.waiters--; t.line.waiters == 0 {
+		delete(t.lines.byName, t.name)
+	}
 }
 
 // beginWait precedes the first attempt. The caller must call the result when it stops waiting.
@@ -113,47 +109,10 @@ func (t *lockTurn) beginWait(waiting context.Context) (endWait func()) {
 			hurry()
 		}
 	}
-	if t.reachFront(t.queueing) && time.Now().After(t.line.roundEnd) {
-		// A client that wins each race meets no conflict, so it must ask whether there is a queue.
-		if t.awaitCall(); !t.lines.hasQueue() {
-			t.rest()
-		}
-		t.line.roundEnd = time.Now().Add(lockRoundTime)
-	}
+	t.reachFront(t.queueing)
 	return func() {
 		stopTimer()
-		if hurry(); !t.isFront {
-			return
-		}
-		if t.raced && time.Until(t.line.roundEnd) > racedRoundTime {
-			t.line.roundEnd = time.Now().Add(racedRoundTime)
-		}
-		<-t.line.front
-	}
-}
-
-// rest waits for a gap. The key counts as absent at first, so that a slow watch cannot delay a free
-// lock. The next attempt reports any error.
-func (t *lockTurn) rest() {
-	resting, wake := context.WithCancel(t.queueing)
-	defer wake()
-	gap := time.AfterFunc(ownGapTime, wake)
-	defer gap.Stop()
-	began, holders := time.Now(), map[string]bool{}
-	for changes, err := range t.kv.WatchKey(resting, t.name.key) {
-		if err != nil || len(holders) >= restHoldersMax && time.Since(began) >= restTimeMax {
-			return
-		}
-		// The nodes may have a queue by now.
-		if t.awaitCall(); t.lines.hasQueue() {
-			return
-		}
-		if entry, taken := changes.Rows[t.name.key]; taken {
-			gap.Stop()
-			t.raced, holders[string(entry.Value)] = true, true
-		} else if t.raced {
-			gap.Reset(lockGapTime)
-		}
+		hurry()
 	}
 }
 
@@ -182,7 +141,7 @@ func (t *lockTurn) next() pb.Turn {
 
 // awaitChance follows a conflict.
 func (t *lockTurn) awaitChance(waiting context.Context) *Error {
-	if t.called, t.raced = false, t.raced || !t.lines.hasQueue(); t.queued {
+	if t.called = false; t.queued {
 		t.awaitCall()
 	} else if t.reachFront(waiting) {
 		return t.awaitAbsence(waiting)
@@ -252,24 +211,4 @@ func (t *lockTurn) awaitAbsence(ctx context.Context) *Error {
 	}
 	sleep(ctx, rand.N(lockJitterMax))
 	return nil
-}
-
-// end follows the release, or the end of a call that has not held the lock. The line
-// outlives a turn, so that the client's next call continues the round.
-func (t *lockTurn) end(held bool) {
-	leave := func() {
-		t.lines.Lock()
-		defer t.lines.Unlock()
-		if t.line.calls--; t.line.calls == 0 {
-			delete(t.lines.byName, t.name)
-		}
-	}
-	switch {
-	case !held:
-		leave()
-	case t.raced:
-		time.AfterFunc(lockRoundTime, leave)
-	default:
-		time.AfterFunc(ownGapTime, leave)
-	}
 }

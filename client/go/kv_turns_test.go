@@ -33,7 +33,7 @@ type lockStore struct {
 	value   []byte
 	watches map[chan lockEvent]bool
 	watched int
-	// The start of each wait. It is nil at an older node.
+	// The start of each wait.
 	waiters map[chan struct{}]time.Time
 	// Whether a waiter is called, and has not acquired yet.
 	calling bool
@@ -59,12 +59,9 @@ type lockEvent struct {
 	value []byte
 }
 
-func newLockStore(hasQueue bool) *lockStore {
-	s := &lockStore{writing: make(chan struct{}, 1), watches: map[chan lockEvent]bool{}}
-	if hasQueue {
-		s.waiters = map[chan struct{}]time.Time{}
-	}
-	return s
+func newLockStore() *lockStore {
+	return &lockStore{writing: make(chan struct{}, 1), watches: map[chan lockEvent]bool{},
+		waiters: map[chan struct{}]time.Time{}}
 }
 
 // lockNode is a client's way to the store.
@@ -80,9 +77,7 @@ func (s *lockStore) connect(t *testing.T, link time.Duration) *KV {
 	server := grpc.NewServer()
 	pb.RegisterKeyServiceServer(server, lockNode{lockStore: s, link: link})
 	pb.RegisterCommitServiceServer(server, lockNode{lockStore: s, link: link})
-	if s.waiters != nil {
-		pb.RegisterTurnServiceServer(server, lockNode{lockStore: s, link: link})
-	}
+	pb.RegisterTurnServiceServer(server, lockNode{lockStore: s, link: link})
 	pb.RegisterLogServiceServer(server, &scriptedLog{})
 	pb.RegisterAdminServiceServer(server, scriptedAdmin{})
 	t.Cleanup(func() { time.Sleep(time.Second) }) // The handlers end.
@@ -194,7 +189,7 @@ func takeTurns(t *testing.T, callers []*KV, turns int, hold time.Duration) []int
 func TestClientsShareALockEvenly(t *testing.T) {
 	for _, clients := range []int{2, 12} {
 		synctest.Test(t, func(t *testing.T) {
-			store := newLockStore(true)
+			store := newLockStore()
 			callers := []*KV{store.connect(t, farLink)}
 			for range clients - 1 {
 				callers = append(callers, store.connect(t, nearLink))
@@ -206,129 +201,11 @@ func TestClientsShareALockEvenly(t *testing.T) {
 	}
 }
 
-func TestClientsShareALockAtOlderNodes(t *testing.T) {
-	for _, clients := range []int{2, 4} {
-		for _, hold := range []time.Duration{50 * time.Millisecond, 200 * time.Millisecond, time.Second} {
-			synctest.Test(t, func(t *testing.T) {
-				store := newLockStore(false)
-				callers := []*KV{store.connect(t, farLink)}
-				for range clients - 1 {
-					callers = append(callers, store.connect(t, nearLink))
-				}
-				// The distant client has fewer turns in a round, because each takes two round trips.
-				turns := max(60, int(20*time.Second/hold))
-				if counts := takeTurns(t, callers, turns, hold); slices.Min(counts) < turns/clients/5 {
-					t.Errorf("got %v with turns of %v", counts, hold)
-				}
-			})
-		}
-	}
-}
-
-// turnsBetweenGaps gives each client so many turns. It returns the most turns between two gaps that
-// a resting client of 0.7.0 would notice.
-func turnsBetweenGaps(t *testing.T, clients, turns int, hold, pause time.Duration) (most int) {
-	store := newLockStore(false)
-	var loops sync.WaitGroup
-	var releasedAt time.Time
-	inRow := 0
-	work := func(context.Context, *Lock) error {
-		if inRow++; time.Since(releasedAt) >= 120*time.Millisecond {
-			inRow = 1
-		}
-		time.Sleep(hold)
-		most, releasedAt = max(most, inRow), time.Now()
-		return nil
-	}
-	for range clients {
-		kv := store.connect(t, nearLink)
-		loops.Go(func() {
-			for range turns {
-				expectError(t, kv.Lock(t.Context(), "k", nil, work), nil)
-				time.Sleep(pause)
-			}
-		})
-	}
-	loops.Wait()
-	return most
-}
-
-func TestClientsLeaveGapsForReleasedClientsAtOlderNodes(t *testing.T) {
-	for _, c := range []struct {
-		clients, turns int
-		hold, pause    time.Duration
-		want           int
-	}{
-		// The first round takes longest, because it begins without a conflict.
-		{6, 20, 200 * time.Millisecond, 0, 30},
-		{8, 10, 200 * time.Millisecond, time.Second / 2, 30},
-		// These turns outlast restTimeMax and noQueueTime.
-		{3, 4, time.Minute, time.Second, 6},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			if got := turnsBetweenGaps(t, c.clients, c.turns, c.hold, c.pause); got > c.want {
-				t.Errorf("%+v: %d turns have left no gap", c, got)
-			}
-		})
-	}
-}
-
-func TestARestEndsAlthoughOthersLeaveNoGap(t *testing.T) {
-	for hold, holders := range map[time.Duration]int{100 * time.Millisecond: 100, time.Minute: 16} {
-		synctest.Test(t, func(t *testing.T) {
-			kv, calls := keyPuppet(t)
-			turn := kv.newTurn("k")
-			turn.line.roundEnd, turn.lines.noQueueUntil = time.Time{}, time.Now().Add(time.Hour)
-			done := lockAside(t, kv, nil)
-			watch := step(t, calls, "WatchRequest")
-			for holder := range holders {
-				watch.answer(fmt.Sprintf(`entries {key: "k" value: "%d"} synced: true`, holder))
-				for range hold / (100 * time.Millisecond) {
-					time.Sleep(100 * time.Millisecond)
-					watch.answer("synced: true")
-				}
-				expectEqual(t, len(calls), 0)
-			}
-			watch.answer(keyDeleted)
-			deletedAt := time.Now()
-			step(t, calls, plain, txnDone)
-			expectEqual(t, time.Since(deletedAt), 0)
-			step(t, calls, "CommitRequest", commitDone)
-			expectError(t, <-done, nil)
-		})
-	}
-}
-
-func TestARestEndsWhenTheNodesHaveAQueue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		kv, calls := keyPuppet(t)
-		turn := kv.newTurn("k")
-		turn.line.roundEnd, turn.lines.noQueueUntil = time.Time{}, time.Now().Add(time.Second/2)
-		done := lockAside(t, kv, nil)
-		watch := step(t, calls, "WatchRequest", `entries {key: "k" value: "1"} synced: true`)
-		time.Sleep(time.Second)
-		watch.answer(`entries {key: "k" value: "2"} synced: true`)
-		step(t, calls, awaitTurn, "called: true")
-		step(t, calls, take, txnDone)
-		step(t, calls, "CommitRequest", commitDone)
-		expectError(t, <-done, nil)
-	})
-}
-
-func TestALoneLoopAtOlderNodesPausesOnlyAfterEachRound(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		kv, began := newLockStore(false).connect(t, 0), time.Now()
-		takeTurns(t, []*KV{kv}, 200, 50*time.Millisecond-2*lockCommitTime)
-		expectEqual(t, time.Since(began), 10*time.Second+3*ownGapTime)
-	})
-}
-
 func TestALoneLoopNeverWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		kv, began := newLockStore(true).connect(t, 0), time.Now()
+		kv, began := newLockStore().connect(t, 0), time.Now()
 		takeTurns(t, []*KV{kv}, 50, time.Second-2*lockCommitTime)
 		expectEqual(t, time.Since(began), 50*time.Second)
-		time.Sleep(time.Second)
 		kv.client.lockLines.Lock()
 		defer kv.client.lockLines.Unlock()
 		expectEqual(t, len(kv.client.lockLines.byName), 0)
@@ -428,18 +305,8 @@ func TestAClientDoesWithoutTheQueueForAMinute(t *testing.T) {
 			time.Sleep(time.Second)
 			expectEqual(t, len(calls), 0)
 			watch.answer("synced: true")
-			step(t, calls, plain, txnDone)
-			release := step(t, calls, "CommitRequest")
-			time.Sleep(2 * racedRoundTime)
-			release.answer(commitDone)
-			expectError(t, <-done, nil)
-			// The round is over. A watch that never answers does not prolong the rest.
-			began := time.Now()
-			done = lockAside(t, kv, nil)
-			step(t, calls, "WatchRequest")
 			acquire(done, plain)
 			acquire(lockAside(t, kv, nil), plain)
-			expectEqual(t, time.Since(began), ownGapTime)
 			time.Sleep(noQueueTime)
 			acquire(lockAside(t, kv, nil), yield)
 		})
@@ -448,7 +315,7 @@ func TestAClientDoesWithoutTheQueueForAMinute(t *testing.T) {
 
 func TestTheWaitersOfAClientQueueBehindOneCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := newLockStore(true)
+		store := newLockStore()
 		kv := store.connect(t, nearLink)
 		var order []int
 		var calls sync.WaitGroup

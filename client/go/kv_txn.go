@@ -13,19 +13,38 @@ import (
 
 // PutOptions are the options of [KV.Put].
 type PutOptions struct {
-	// At most one of these three may be set, as in a [Condition]. A zero value is no condition, so
-	// take the version of a key that may be absent from [KV.Get], and not from [Changes.Rows].
-	IfVersion string
-	IfValue   []byte
-	IfAbsent  bool
+	If Precondition
 	// TTL is that of a [Put].
 	TTL time.Duration
 }
 
-// DeleteOptions are the options of [KV.Delete]. At most one may be set, as in a [Condition].
+// DeleteOptions are the options of [KV.Delete].
 type DeleteOptions struct {
-	IfVersion string
-	IfValue   []byte
+	If Precondition
+}
+
+// Precondition is the [Condition] of a write on its own key. It comes from [IfVersion], [IfValue]
+// or [IfAbsent]. The zero value lets every write pass.
+type Precondition struct{ condition *Condition }
+
+// IfVersion holds if the key has this version. An empty one means that the key is absent, so the
+// row that a map lacks is a safe condition too.
+func IfVersion(version string) Precondition { return Precondition{&Condition{IfVersion: version}} }
+
+// IfValue holds if the key has this value. Nil means that the key is absent. An empty value is
+// refused, so use [IfVersion] for that.
+func IfValue(value []byte) Precondition { return Precondition{&Condition{IfValue: value}} }
+
+// IfAbsent holds if the key has no value.
+func IfAbsent() Precondition { return Precondition{&Condition{IfAbsent: true}} }
+
+func (p Precondition) on(key string) []Condition {
+	if p.condition == nil {
+		return nil
+	}
+	condition := *p.condition
+	condition.Key = key
+	return []Condition{condition}
 }
 
 // Txn checks its conditions, and then writes all its keys or none. All keys must be in one
@@ -36,8 +55,9 @@ type Txn struct {
 	Deletes    []string
 }
 
-// Condition is a key with exactly one test. Prefer IfVersion: the other tests can become true
-// again, so a failover may turn their conflict into [ErrUnknown].
+// Condition is a key with one test. With an empty version and a nil value, the key must be absent.
+// Prefer IfVersion: the other tests can become true again, so a failover may turn their conflict
+// into [ErrUnknown].
 type Condition struct {
 	Key       string
 	IfVersion string
@@ -62,8 +82,7 @@ func (kv *KV) Put(
 	ctx context.Context, key string, value []byte, options *PutOptions,
 ) (KeyEntry, error) {
 	o := orZero(options)
-	entries, err := kv.Txn(ctx, Txn{Puts: []Put{{key, value, o.TTL}},
-		Conditions: Condition{key, o.IfVersion, o.IfValue, o.IfAbsent}.unlessEmpty()})
+	entries, err := kv.Txn(ctx, Txn{Conditions: o.If.on(key), Puts: []Put{{key, value, o.TTL}}})
 	if err != nil {
 		return KeyEntry{}, err
 	}
@@ -73,9 +92,7 @@ func (kv *KV) Put(
 // Delete deletes a key. Without a condition, it also succeeds if the key is absent. The options may
 // be nil.
 func (kv *KV) Delete(ctx context.Context, key string, options *DeleteOptions) error {
-	o := orZero(options)
-	_, err := kv.Txn(ctx, Txn{Deletes: []string{key},
-		Conditions: Condition{Key: key, IfVersion: o.IfVersion, IfValue: o.IfValue}.unlessEmpty()})
+	_, err := kv.Txn(ctx, Txn{Conditions: orZero(options).If.on(key), Deletes: []string{key}})
 	return err
 }
 
@@ -89,16 +106,9 @@ func (kv *KV) Txn(ctx context.Context, txn Txn) ([]KeyEntry, error) {
 	return entries, nil
 }
 
-func (c Condition) unlessEmpty() []Condition {
-	if _, tests := c.message(); tests == 0 {
-		return nil
-	}
-	return []Condition{c}
-}
-
 func (c Condition) message() (m *pb.TxnRequest_Condition, tests int) {
 	m = &pb.TxnRequest_Condition{KeyKind: &pb.TxnRequest_Condition_BinaryKey{BinaryKey: []byte(c.Key)}}
-	if c.IfAbsent || c.IfVersion == VersionAbsent {
+	if c.IfAbsent || c.IfVersion == VersionAbsent || c.IfVersion == "" && c.IfValue == nil {
 		m.Condition, tests = &pb.TxnRequest_Condition_IfAbsent{IfAbsent: true}, tests+1
 	}
 	if c.IfVersion != "" && c.IfVersion != VersionAbsent {
@@ -116,7 +126,7 @@ func (kv *KV) requestOf(txn Txn, topicID *uint64) (*pb.TxnRequest, *Error) {
 		Partition: kv.options.Partition, Binary: true}
 	for i, condition := range txn.Conditions {
 		message, tests := condition.message()
-		if tests != 1 {
+		if tests > 1 {
 			return nil, invalid(fmt.Sprintf(
 				"condition %d has %d of IfVersion, IfValue and IfAbsent; set one", i, tests)).with(ErrRefused)
 		}

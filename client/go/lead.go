@@ -56,9 +56,8 @@ type LeadOptions struct {
 	// ended, so that other copies get all shards. The member joins again when the function returns.
 	LeaveOnHang bool
 	// OnError gets each error that restarts a shard, and [ErrHung] for each function that hangs. Both
-	// are logged too. A refused append that ends its shard, as with [ProducerOptions.StopAtFailure],
-	// restarts it in this way even without RestartOnError. OnError runs on any goroutine, and must
-	// not block.
+	// are logged too. A refused append that ends its shard, as a Send does, restarts it in this way
+	// even without RestartOnError. OnError runs on any goroutine, and must not block.
 	OnError func(partition uint32, err error)
 }
 

@@ -65,6 +65,9 @@ type MachineOptions struct {
 	SnapshotBytes int64
 	// TempDir holds up to two snapshots while they are transferred. The default is os.TempDir().
 	TempDir string
+	// StaleOK lets [Machine.View] read the last state of a failed machine. That may hold half a
+	// change after a panic or a failed Restore, so check [Machine.Err] afterwards.
+	StaleOK bool
 }
 
 // Machine applies the commands of one partition to a [State], in the same order in every instance
@@ -74,6 +77,8 @@ type Machine struct {
 	tracker
 	options MachineOptions
 	writer  *Writer
+	// Ends with the failure, before a state that has failed is unlocked.
+	life context.Context
 	// Identifies this instance in the keys of its commands, and as an uploader.
 	name     string
 	sequence atomic.Int64
@@ -111,6 +116,7 @@ func (c *Client) Machine(
 		return nil, m.describe(bad)
 	}
 	m.options.SnapshotBytes = cmp.Or(m.options.SnapshotBytes, 16<<20)
+	m.staleOK = m.options.StaleOK
 	trial, err := newSpool(m.options.TempDir)
 	if err != nil {
 		return nil, m.describe(asError(err))
@@ -129,10 +135,9 @@ func (c *Client) Machine(
 		return nil, err
 	}
 	m.writer, m.published.TopicID = producer.Partition(partition), described.ID
-	var life context.Context
-	life, m.end = context.WithCancelCause(c.life)
-	if !c.spawn(func() { m.run(life, producer) }) {
-		m.run(life, producer)
+	m.life, m.end = context.WithCancelCause(c.life)
+	if !c.spawn(func() { m.run(m.life, producer) }) {
+		m.run(m.life, producer)
 	}
 	if err := m.Sync(ctx); err != nil {
 		m.Close()
@@ -173,11 +178,12 @@ func (m *Machine) Propose(ctx context.Context, command []byte) (any, error) {
 func (m *Machine) Sync(ctx context.Context) error { return m.sync(ctx) }
 
 // View calls read while no method of the state runs. Views may run concurrently, so read must not
-// change the state. It must not call the machine either. The state of a stopped machine is stale,
-// and may hold half a change after a panic or a failed Restore.
+// change the state. It must not call the machine either. The state of a failed machine is stale, so
+// View then panics with the failure, unless [MachineOptions.StaleOK] is set.
 func (m *Machine) View(read func()) {
 	m.stateMutex.RLock()
 	defer m.stateMutex.RUnlock()
+	m.mustBeCurrent(context.Cause(m.life))
 	read()
 }
 

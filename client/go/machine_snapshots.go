@@ -20,8 +20,6 @@ import (
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 const (
@@ -148,8 +146,9 @@ type snapshotTurn struct {
 }
 
 func (m *Machine) snapshotIfDue(life context.Context) error {
-	var turn snapshotTurn
-	m.View(func() { turn.growth, turn.at = m.growth, m.applied })
+	m.stateMutex.RLock()
+	turn := snapshotTurn{growth: m.growth, at: m.applied}
+	m.stateMutex.RUnlock()
 	if !turn.due(m.options) {
 		return nil
 	}
@@ -229,8 +228,8 @@ func (m *Machine) saveSnapshot(life context.Context, turn *snapshotTurn) (err er
 	}
 }
 
-// upload sends each piece as a unary call, which is a stream of one message on the wire. An older
-// leader ignores the epoch, so bytes follow only a response that has confirmed it.
+// upload sends each piece as a unary call, which is a stream of one message on the wire. The first
+// call and each retry carry no bytes, and only ask where the leader stands.
 func (c *Client) upload(
 	ctx context.Context, leader int32, header *pb.UploadSnapshotRequest_Header, from *spool,
 ) *Error {
@@ -239,10 +238,7 @@ func (c *Client) upload(
 	) {
 		answer := &pb.UploadSnapshotResponse{}
 		err := c.connection.Invoke(ctx, pb.LogService_UploadSnapshot_FullMethodName, request, answer)
-		if request.Data = nil; err == nil && answer.LastEpoch == nil {
-			err = status.Error(codes.Unimplemented,
-				"the leader cannot check the last epoch of an upload; upgrade all nodes")
-		}
+		request.Data = nil
 		return answer, err
 	}
 	request, piece := &pb.UploadSnapshotRequest{Header: header}, make([]byte, uploadPieceBytes)

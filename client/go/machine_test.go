@@ -358,18 +358,12 @@ func TestMachineCapturesBetweenBatchesOnceTheLogOutgrowsTheSnapshot(t *testing.T
 	})
 }
 
-func TestMachineSendsNoBytesToALeaderThatIgnoresTheEpoch(t *testing.T) {
+func TestMachineAsksForThePositionAfterAFailedPiece(t *testing.T) {
 	withRig(t, 1, func(t *testing.T, r *rig) {
 		r.play(command(1, 0, "", "a"))
 		(<-r.uploads).answer("position: 0 last_epoch: 1")
 		(<-r.uploads).answer(stopping)
-		for range 3 {
-			call := <-r.uploads
-			if call.answer("position: 0"); len(call.request.Data) > 0 {
-				t.Fatal("the older leader has got bytes")
-			}
-		}
-		must(0, r.machine.Err())
+		expectEqual(t, len((<-r.uploads).request.Data), 0)
 	})
 }
 
@@ -459,6 +453,11 @@ func TestMachineStopsAndNamesTheCause(t *testing.T) {
 			}
 			probe.answer("position: 0 last_epoch: 1")
 			r.uploadsNothing()
+			func() {
+				defer func() { expectEqual(t, strings.Contains(fmt.Sprint(recover()), cause), true) }()
+				r.machine.View(func() { t.Error("a failed machine has served its state") })
+			}()
+			r.machine.staleOK = true
 			r.shows("a@0 ")
 		})
 	}

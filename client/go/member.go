@@ -48,8 +48,6 @@ type member struct {
 	// The messages of the shards and the tables.
 	events    *mailbox[func()]
 	obstacles *obstacles
-	// Whether the member had not all partitions of the topic at its last heartbeat.
-	lacksPartitions atomic.Bool
 
 	streams streamGroup[pb.LeadRequest, pb.LeadResponse]
 	// The newest stream. It has ended if broken is set.
@@ -68,7 +66,6 @@ type member struct {
 	worked bool
 
 	topicID           uint64
-	partitions        uint32
 	timeout, interval time.Duration
 	heartbeatAt       time.Time
 	lastHeartbeat     uint64
@@ -137,7 +134,6 @@ func (m *member) run(ctx context.Context) error {
 		m.tables.run(life)
 	})
 	reading.Go(func() { m.warnWhileBlocked(life) })
-	reading.Go(func() { m.watchUnowned(life) })
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for cancelled := ctx.Done(); m.stopCause == nil; {
@@ -161,7 +157,7 @@ func (m *member) run(ctx context.Context) error {
 	}
 	m.loseAll(m.stopCause)
 	m.obstacles.clear(m)
-	m.lacksPartitions.Store(false)
+	m.noteUnowned(nil)
 	m.shards.Wait()
 	end()
 	m.streams.goroutines.Wait()
@@ -183,7 +179,6 @@ func (m *member) act(life context.Context, now time.Time) time.Time {
 		if !now.Before(m.heartbeatAt) {
 			m.sendHeartbeat(now)
 			m.dropUnused(now)
-			m.lacksPartitions.Store(len(m.claims()) < int(m.partitions))
 		}
 		m.report()
 		next = earlier(next, m.heartbeatAt)
@@ -200,6 +195,7 @@ func (m *member) act(life context.Context, now time.Time) time.Time {
 // node answers probes, but would hold the join while the lease runs out. With no_forward it refuses
 // at once, and only a node that names a leader gets to relay the join.
 func (m *member) join(life context.Context, now time.Time) {
+	m.noteUnowned(nil)
 	if m.broken == nil {
 		m.obstacles.note(m, partitionName{}, errNoCoordinator)
 	}
@@ -298,6 +294,7 @@ func (m *member) arrive(a arrival[pb.LeadRequest, pb.LeadResponse]) {
 			m.onJoined(kind.Joined)
 		case *pb.LeadResponse_Alive_:
 			m.onAlive(kind.Alive.Number)
+			m.noteUnowned(kind.Alive.Unowned)
 		case *pb.LeadResponse_Standby_:
 			m.onStandby(kind.Standby)
 		case *pb.LeadResponse_Grant_:
@@ -321,7 +318,6 @@ func (m *member) fail(failure *Error) {
 	case m.client.retryable(failure) || renewable(failure, m.failures == 0, m.worked):
 		m.client.logRetry(m.describe(failure), m.failures)
 		m.obstacles.note(m, partitionName{}, failure)
-		m.lacksPartitions.Store(false)
 		if m.joined && failure.Reason == "MEMBER_EXPIRED" {
 			// The join of a former stream may have come last. That stream is closed, so the grace runs.
 			m.failures = 0
@@ -347,7 +343,6 @@ func (m *member) onJoined(joined *pb.LeadResponse_Joined) {
 	m.joined, m.former, m.unanswered, m.topicID = true, nil, nil, joined.GetTopicId()
 	m.noForward, m.noForwardUntil = false, time.Time{}
 	m.worked, m.heartbeatAt, m.joinAt = true, now, now.Add(m.timeout/3)
-	m.partitions = joined.PartitionCount
 	m.keepOnly(joined.Claims)
 	if m.leaving {
 		m.sendLeave()

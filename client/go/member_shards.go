@@ -45,7 +45,7 @@ func (m *member) openTable(s *slot) {
 	if m.options.Table != nil {
 		options = m.options.Table(s.index)
 	}
-	options.Saved = TableState{Position: Position{TopicID: m.topicID}}
+	options.Saved, options.StaleOK = TableState{Position: Position{TopicID: m.topicID}}, true
 	t := newTable(m.client, partitionName{m.topic, s.index}, options)
 	f := &feed{at: t.at, cursor: newCursor(From(t.published)), to: t}
 	// The member has worked, so its tables wait for a new signing key too.

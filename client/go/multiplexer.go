@@ -112,8 +112,8 @@ func (m *multiplexer) remove(f *feed) {
 	m.tasks.post(func() { m.end(f, &Error{Code: codes.Canceled, cause: ErrClosed}) })
 }
 
-// catchUpTo makes the reader reach an offset that is committed. On a node of 0.2.0, an idle tail
-// does not report control records, but a new one does.
+// catchUpTo makes the reader reach an offset that is committed. It opens a new tail, so that a
+// node checks the reader's position against a recovery at once.
 func (m *multiplexer) catchUpTo(f *feed, offset int64) {
 	m.tasks.post(func() {
 		if f.lane != nil {

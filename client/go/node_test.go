@@ -214,7 +214,7 @@ func TestASavedTableCatchesUpThroughASnapshot(t *testing.T) {
 	saved := must(client.Table(ctx, "t", 0, nil)).State()
 	must(producer.Delete(ctx, "gone"))
 	must(producer.Put(ctx, "new", []byte("2")))
-	compactNow(t, client, saved.Position)
+	compactNow(t, client, "t", saved.Position)
 
 	changes := map[string]string{}
 	note := func(key string, value []byte) { changes[key] += fmt.Sprintf("%#v", value) }
@@ -229,13 +229,16 @@ func TestASavedTableCatchesUpThroughASnapshot(t *testing.T) {
 }
 
 // compactNow appends tombstones until the log no longer has the position.
-func compactNow(t *testing.T, client *quorum.Client, position quorum.Position) {
-	producer := must(client.Producer(t.Context(), "t", nil))
+func compactNow(t *testing.T, client *quorum.Client, topic string, position quorum.Position) {
+	producer := must(client.Producer(t.Context(), topic, nil))
+	options := &quorum.TailOptions{Start: quorum.From(position), UntilEnd: true}
 	end := time.Now().Add(5 * time.Minute)
 	for ; time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		if _, err := readAll(t, client, 0, quorum.From(position)); err != nil {
-			expect(t, err, quorum.ErrRecordsGone)
-			return
+		for _, err := range client.Tail(t.Context(), topic, 0, options) {
+			if err != nil {
+				expect(t, err, quorum.ErrRecordsGone)
+				return
+			}
 		}
 		must(producer.Append(t.Context(), quorum.Record{Key: make([]byte, 4096)}))
 	}
@@ -258,6 +261,55 @@ func TestNothingOutlivesItsTopic(t *testing.T) {
 	expect(t, err, quorum.ErrTopicReplaced)
 	_, err = client.NamedProducer(ctx, "t", 0, "name", &quorum.ProducerOptions{TopicID: old.TopicID})
 	expect(t, err, quorum.ErrTopicReplaced)
+}
+
+// panicOf returns nil if the function returns.
+func panicOf(read func()) (err error) {
+	defer func() { err, _ = recover().(error) }()
+	read()
+	return nil
+}
+
+func TestAFailedTableServesItsRowsOnlyIfTheyMayBeStale(t *testing.T) {
+	client, ctx := quorumtest.Start(t).Connect(t), t.Context()
+	check(client.CreateTopic(ctx, "t", nil))
+	must(must(client.Producer(ctx, "t", nil)).Put(ctx, "k", nil))
+	failed, closed := must(client.Table(ctx, "t", 0, nil)), must(client.Table(ctx, "t", 0, nil))
+	stale := must(client.Table(ctx, "t", 0, &quorum.TableOptions{StaleOK: true}))
+	closed.Close()
+	check(client.DeleteTopic(ctx, "t"))
+	<-failed.Done()
+	<-stale.Done()
+	failed.Close()
+	for _, read := range []func(*quorum.Table) bool{
+		func(table *quorum.Table) bool { _, found := table.Get("k"); return found },
+		func(table *quorum.Table) bool { return table.Len() == 1 },
+		func(table *quorum.Table) bool { return len(table.State().Rows) == 1 },
+		func(table *quorum.Table) bool { return len(maps.Collect(table.All())) == 1 },
+	} {
+		expect(t, panicOf(func() { read(failed) }), failed.Err())
+		if !read(stale) || !read(closed) {
+			t.Error("the rows are gone")
+		}
+	}
+}
+
+func TestOnlyForceAddsPartitionsToACompactedTopic(t *testing.T) {
+	client, ctx := quorumtest.Start(t).Connect(t), t.Context()
+	for _, policy := range []string{"compact", "snapshot"} {
+		config := map[string]string{"cleanup.policy": policy}
+		check(client.CreateTopic(ctx, policy, &quorum.TopicOptions{Config: config}))
+		_, err := client.IncreasePartitions(ctx, policy, 2)
+		expect(t, err, quorum.ErrRefused)
+		refused := must(client.DescribeTopic(ctx, policy))
+		forced := must(client.IncreasePartitions(ctx, policy, 2, quorum.Force))
+		repeated := must(client.IncreasePartitions(ctx, policy, 2))
+		if refused.Partitions != 1 || forced.Partitions != 2 || repeated.Partitions != 2 {
+			t.Errorf("got %v, %v and %v", refused, forced, repeated)
+		}
+	}
+	_, err := client.IncreasePartitions(ctx, "absent", 2)
+	expect(t, err, quorum.ErrRefused, quorum.ErrNotFound)
 }
 
 func TestTopicsAreListedDescribedAlteredAndDeleted(t *testing.T) {

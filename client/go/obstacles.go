@@ -6,26 +6,25 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"time"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 )
 
 const (
 	// An election takes less, and deserves no warning.
 	obstacleAgeMin        = 5 * time.Second
 	obstacleCheckInterval = 2 * time.Second
-	unownedCheckInterval  = 5 * time.Second
-	// The members of a large group together ask their coordinator only once in this time.
-	unownedCheckShare = 250 * time.Millisecond
 )
 
 var (
 	errNoCoordinator = errors.New("the group's coordinator does not answer")
 	errNoLeader      = errors.New("no leader of the partition answers")
-	errUnowned       = errors.New("the partition stays unowned; a grant needs a leader with a " +
-		"majority and with room on its disk")
+	errUnowned       = errors.New("the partition stays unowned")
 )
 
 // obstacles has what a member is waiting for. Any goroutine may use it. A nil pointer ignores note
@@ -47,15 +46,12 @@ func newObstacles() *obstacles { return &obstacles{present: map[any]obstacle{}} 
 
 // note changes only the cause if the waiter has an obstacle already.
 func (o *obstacles) note(waiter any, at partitionName, cause error) {
-	o.noteSince(waiter, at, cause, time.Now())
-}
-
-func (o *obstacles) noteSince(waiter any, at partitionName, cause error, since time.Time) {
 	if o == nil {
 		return
 	}
 	o.mutex.Lock()
 	defer o.mutex.Unlock()
+	since := time.Now()
 	if earlier, found := o.present[waiter]; found {
 		since = earlier.since
 	}
@@ -101,30 +97,19 @@ func (m *member) warnWhileBlocked(ctx context.Context) {
 	}
 }
 
-// watchUnowned asks the coordinator, because a refused grant reaches no member.
-func (m *member) watchUnowned(ctx context.Context) {
-	const waiter = "unowned"
-	defer m.obstacles.clear(waiter)
-	var before []uint32
-	for pause := unownedCheckInterval; sleep(ctx, pause); {
-		var owners Owners
-		if m.lacksPartitions.Load() {
-			var err error
-			owners, err = m.client.Owners(ctx, m.topic, m.options.Group)
-			if errors.Is(err, ErrAccessDenied) {
-				return
-			}
-		}
-		if i := slices.IndexFunc(owners.Unowned, func(index uint32) bool {
-			_, found := slices.BinarySearch(before, index)
-			return found
-		}); i >= 0 {
-			at := partitionName{m.topic, owners.Unowned[i]}
-			m.obstacles.noteSince(waiter, at, errUnowned, time.Now().Add(-pause))
-		} else {
-			m.obstacles.clear(waiter)
-		}
-		before = owners.Unowned
-		pause = max(unownedCheckInterval, unownedCheckShare*time.Duration(len(owners.Members)))
+// noteUnowned takes the coordinator's newest word, because a refused grant reaches no member. Nil
+// ends the obstacle.
+func (m *member) noteUnowned(unowned *pb.LeadResponse_Unowned) {
+	if unowned == nil {
+		m.obstacles.clear(errUnowned)
+		return
 	}
+	cause := errUnowned
+	if unowned.Reason != "" {
+		cause = fmt.Errorf("%w: %s", errUnowned, unowned.Reason)
+	}
+	m.obstacles.mutex.Lock()
+	defer m.obstacles.mutex.Unlock()
+	m.obstacles.present[errUnowned] = obstacle{time.Now().Add(-unowned.Duration.AsDuration()),
+		partitionName{m.topic, unowned.GetPartition()}, cause}
 }

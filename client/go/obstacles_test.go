@@ -4,16 +4,14 @@ package quorum
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 )
 
@@ -59,7 +57,7 @@ func (l *leading) expectBlocked(repair func(), texts ...string) {
 	l.live(30 * time.Second)
 	l.expectWarnings(l.t, "blocked", 3, texts...)
 	repair()
-	l.live(unownedCheckInterval)
+	l.live(5 * time.Second)
 	l.logs.take()
 	l.live(time.Minute)
 	l.expectWarnings(l.t, "blocked", 0)
@@ -92,43 +90,24 @@ func TestAMemberWithAFullDiskWarns(t *testing.T) {
 	})
 }
 
-func TestAMemberWarnsOfPartitionsThatStayUnowned(t *testing.T) {
+func TestAMemberWarnsWhileItsCoordinatorNamesAnUnownedPartition(t *testing.T) {
 	leadTest(t, nil, func(t *testing.T, l *leading) {
-		l.say(`joined {` + joined + ` partition_count: 3}`)
-		// Partitions that move are unowned for a moment.
-		for index := range uint32(6) {
-			l.owners.Store(&pb.Owners{Unowned: []uint32{index % 3}})
-			l.live(unownedCheckInterval)
-		}
-		l.owners.Store(nil)
+		// A member does not ask for this.
+		l.owners.Store(&pb.Owners{Unowned: []uint32{0}})
 		l.live(time.Minute)
 		l.expectWarnings(t, "blocked", 0)
-		l.owners.Store(&pb.Owners{Unowned: []uint32{2}})
-		l.expectBlocked(func() { l.owners.Store(nil) }, "t:2", "unowned")
+		for partition := range 2 {
+			l.say(fmt.Sprintf(`alive {unowned {partition: %d duration {seconds: %d} reason: "no room"}}`,
+				partition, 600*(2-partition)))
+			time.Sleep(obstacleCheckInterval)
+			l.expectWarnings(t, "blocked", 1, fmt.Sprint("t:", partition),
+				fmt.Sprintf("for=%dm", 10*(2-partition)), "stays unowned: no room")
+			l.live(3 * time.Second)
+			l.logs.take()
+			l.live(time.Minute)
+			l.expectWarnings(t, "blocked", 0)
+		}
 	})
-}
-
-// countedOwners counts the questions for a group of 400 members.
-type countedOwners struct {
-	pb.LeadServiceClient
-	calls *atomic.Int32
-}
-
-func (c countedOwners) DescribeOwners(
-	context.Context, *pb.DescribeOwnersRequest, ...grpc.CallOption,
-) (*pb.DescribeOwnersResponse, error) {
-	c.calls.Add(1)
-	members := slices.Repeat([]*pb.Owners_Member{{}}, 400)
-	return &pb.DescribeOwnersResponse{Owners: &pb.Owners{Members: members, Unowned: []uint32{0}}}, nil
-}
-
-func TestALargeGroupAsksForItsOwnersFourTimesASecond(t *testing.T) {
-	var calls atomic.Int32
-	consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
-		c.say(`joined {` + joined + ` partition_count: 2}`)
-		c.live(250 * time.Second)
-		expectEqual(c.t, calls.Load(), 3)
-	}, func(c *consuming) { c.client.lead = countedOwners{c.client.lead, &calls} })
 }
 
 func TestAConsumerOfALeaderlessPartitionWarns(t *testing.T) {

@@ -299,7 +299,7 @@ var (
 type clusterIdentity struct {
 	known bool
 	id    string
-	// The random number of the cluster's bootstrap. It is 0 below format level 2.
+	// The random number of the cluster's bootstrap. It is 0 if the cluster was founded without one.
 	number uint32
 	// The node id of each directory id that the cluster has named. Only used without a number.
 	directories map[string]int32

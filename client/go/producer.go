@@ -22,8 +22,8 @@ type ProducerOptions struct {
 	// Timeout is how long an append may wait to be sent, 30 seconds by default. A batch is repeated
 	// until the time of its newest append is over, and its last attempt may take two seconds more.
 	Timeout time.Duration
-	// StopAtFailure ends the [Writer] of a partition at its first failed append. The log then has
-	// the first appends without a gap.
+	// StopAtFailure ends the [Writer] of a partition at its first failed append of any kind. The log
+	// then has the first appends without a gap.
 	StopAtFailure bool
 	// TopicID is the id that the topic must have. Name that of a reader's [Position] if the appends
 	// depend on what it has read. By default the producer is bound to the topic's present id.
@@ -52,8 +52,8 @@ type Producer struct {
 	topicID uint64
 	partitioner
 	// An id without a name is valid on every partition.
-	id                          identity
-	firstKey, firstMisplacedKey sync.Once
+	id       identity
+	firstKey sync.Once
 
 	// The buffer's mutex guards the rest.
 	writers map[uint32]*Writer
@@ -176,9 +176,9 @@ func (p *Producer) Close(ctx context.Context) error { return p.buffer.close(ctx)
 
 // NamedProducer is the only writer of its name on a partition.
 //
-// It ends with [ErrFenced] when a successor takes the name. It ends with [ErrEnded] when it gives
-// up a batch whose outcome is unknown, because only a successor can go on safely. It then refuses
-// every append at once.
+// It ends with [ErrFenced] when a successor takes the name. It ends with [ErrEnded] when a Send
+// fails, or when it gives up a batch whose outcome is unknown, because only a successor can go on
+// safely. It then refuses every append at once. Use Append for a record that may be refused.
 type NamedProducer struct {
 	*Writer
 }

@@ -147,8 +147,6 @@ func TestEachFailureHasItsOutcomeAndItsNextStamp(t *testing.T) {
 				}
 				return nil
 			})
-			// Half of the cases meet a node without AppendStream.
-			log.older = i%2 == 1
 			w := writerFor(t, scripted(t, log), c.named, nil)
 			_, err := w.AppendIf(patience(t), 5, value("a"))
 			expectError(t, err, c.a)
@@ -196,12 +194,12 @@ func (g *gate) block(t *testing.T, w *Writer) *Pending {
 func TestAppendsGatherAndABadOneFailsAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, ctx := newGate(t), patience(t)
-		p := must(g.client.NamedProducer(ctx, "t", 0, "name", &ProducerOptions{BatchBytes: 24}))
-		g.block(t, p.Writer)
+		p := must(g.client.Producer(ctx, "t", &ProducerOptions{BatchBytes: 24}))
+		g.block(t, p.Partition(0))
 		var sent []*Pending
 		reused := []byte{0}
 		for _, reused[0] = range []byte("abcdXe") {
-			sent = append(sent, p.Send(ctx, Record{Value: reused}))
+			sent = append(sent, p.Partition(0).Send(ctx, Record{Value: reused}))
 		}
 		close(g.opened)
 		expectError(t, p.Flush(ctx), ErrRefused)
@@ -225,6 +223,44 @@ func TestStopAtFailureLeavesNoGap(t *testing.T) {
 		_, err := last.Wait(ctx)
 		expectError(t, err, ErrRefused, ErrEnded)
 		g.batches.expect(t, "1/0/0 first", "1/0/1 aXb", "1/0/1 a", "1/0/2 X")
+	})
+}
+
+func TestNothingCommitsBehindAFailedSendOfANamedProducer(t *testing.T) {
+	over, cancel := context.WithCancel(t.Context())
+	cancel()
+	for name, fail := range map[string]func(*Writer){
+		"refused":   func(w *Writer) { w.Send(context.Background(), value("X")) },
+		"too large": func(w *Writer) { w.Send(context.Background(), Record{Key: make([]byte, 16<<20)}) },
+		"cancelled": func(w *Writer) { w.Send(over, value("lost")) },
+	} {
+		t.Run(name, timeless(func(t *testing.T) {
+			g, ctx := newGate(t), patience(t)
+			w := writerFor(t, g.client, true, nil)
+			expectError(t, errorIn(w.Append(ctx, value("X"))), ErrRefused)
+			g.block(t, w)
+			before := w.Send(ctx, value("a"))
+			fail(w)
+			behind := w.Send(ctx, value("b"))
+			close(g.opened)
+			expectError(t, errorIn(before.Wait(ctx)), nil)
+			expectError(t, errorIn(behind.Wait(ctx)), ErrRefused, ErrEnded)
+			expectError(t, errorIn(w.Append(ctx, value("c"))), ErrRefused, ErrEnded)
+		}))
+	}
+}
+
+func TestAnEarlierSendThatFailsLaterLeavesNoGapEither(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, ctx := newGate(t), patience(t)
+		w := writerFor(t, g.client, true, &ProducerOptions{BatchBytes: 1})
+		g.block(t, w)
+		w.Send(ctx, value("X"))
+		between := w.Send(ctx, value("a"))
+		w.Send(ctx)
+		close(g.opened)
+		expectError(t, errorIn(between.Wait(ctx)), ErrRefused, ErrEnded)
+		g.batches.expect(t, "1/0/0 first", "1/0/1 X")
 	})
 }
 
@@ -293,27 +329,6 @@ func TestAContextTakesBackOnlyAnAppendThatWasNotSent(t *testing.T) {
 		close(g.opened)
 		must(w.Append(patience(t), value("b")))
 		g.batches.expect(t, "1/0/0 first", "1/0/1 b")
-	})
-}
-
-func TestCloseDecidesEveryAppend(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for _, whole := range []bool{false, true} {
-			g, ctx := newGate(t), patience(t)
-			p := must(g.client.Producer(ctx, "t", nil))
-			onItsWay, waiting := g.block(t, p.Partition(0)), p.Partition(0).Send(ctx, value("a"))
-			if whole {
-				must(0, g.client.Close())
-			} else {
-				expectError(t, p.Close(soon(t)), ErrUnknown)
-			}
-			_, err := onItsWay.Wait(ctx)
-			expectError(t, err, ErrUnknown, ErrClosed)
-			_, err = waiting.Wait(ctx)
-			expectError(t, err, ErrRefused, ErrClosed)
-			_, err = p.Put(ctx, "k", nil)
-			expectError(t, err, ErrRefused, ErrClosed)
-		}
 	})
 }
 

@@ -56,3 +56,27 @@ func TestARetryAvoidsTheNodeThatHasFailed(t *testing.T) {
 		}))
 	}
 }
+
+func TestRetryNeverStoresAWriteTwice(t *testing.T) {
+	for stamp, want := range map[*pb.ProducerStamp]error{nil: lostLeader, {}: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			answers := []error{throttled, lostLeader, nil}
+			log := &scriptedLog{}
+			log.append = func(context.Context, *pb.AppendRequest) (*pb.AppendResponse, error) {
+				defer func() { answers = answers[1:] }()
+				return &pb.AppendResponse{}, answers[0]
+			}
+			_, err := Retry(patience(t), scripted(t, log).log.Append, &pb.AppendRequest{Producer: stamp})
+			expectError(t, err, want)
+		})
+	}
+	synctest.Test(t, func(t *testing.T) {
+		kv, calls := keyPuppet(t)
+		done := inBackground(func() error {
+			return errorIn(Retry(t.Context(), kv.client.Keys().Txn, &pb.TxnRequest{}))
+		})
+		(<-calls).answer(throttled)
+		(<-calls).answer(lostLeader)
+		expectError(t, <-done, lostLeader)
+	})
+}

@@ -26,8 +26,6 @@ type scriptedLog struct {
 	batch  func(context.Context, *pb.AppendBatchRequest) (*pb.AppendBatchResponse, error)
 	many   func(pb.LogService_TailManyServer) error
 	get    func(*pb.GetRequest) (*pb.GetResponse, error)
-	// Whether the node knows no AppendStream.
-	older bool
 	// The high watermark.
 	end       int64
 	producers atomic.Int64
@@ -47,7 +45,7 @@ func (s *scriptedLog) AppendBatch(
 }
 
 func (s *scriptedLog) AppendStream(stream pb.LogService_AppendStreamServer) error {
-	for !s.older {
+	for {
 		request, err := stream.Recv()
 		if err != nil {
 			return err
@@ -58,7 +56,6 @@ func (s *scriptedLog) AppendStream(stream pb.LogService_AppendStreamServer) erro
 		}
 		_ = stream.Send(answer)
 	}
-	return status.Error(codes.Unimplemented, "")
 }
 
 func (s *scriptedLog) ListOffsets(

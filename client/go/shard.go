@@ -39,12 +39,12 @@ func (s *Shard) Partition() uint32 { return s.writer.at.index }
 func (s *Shard) Token() Token { return s.token }
 
 // Table returns the last value of each key. It has all records of earlier owners, and follows the
-// log, also for the records of other producers.
+// log, also for the records of other producers. Its rows are current only while the shard lives.
 func (s *Shard) Table() *Table { return s.table }
 
 // Held reports whether the member may still act outside the log. Unlike the context, it reads the
-// clock, so it is right at once after a pause of the process. If the topic's lead.grace.ms equals
-// its lead.timeout.ms, it is never true for two owners at a time.
+// clock, so it is right at once after a pause of the process. It is never true for two owners at
+// a time, unless the topic's lead.grace.ms is below its lead.timeout.ms.
 func (s *Shard) Held() bool {
 	return s.writer.buffer.life.Err() == nil && s.life.Err() == nil &&
 		time.Now().Before(*s.lease.Load())
@@ -52,8 +52,8 @@ func (s *Shard) Held() bool {
 
 // Send is [Writer.Send]. The shard is handed over only after these appends have their outcomes.
 //
-// A Send that fails does not stop the later ones. So set [ProducerOptions.StopAtFailure] in
-// [LeadOptions.Producer] if a later record, such as a position, must not commit without it.
+// A Send that fails ends the shard, so that no later record, such as a position, commits without
+// it. Use Append for a record that may be refused.
 func (s *Shard) Send(ctx context.Context, records ...Record) *Pending {
 	return s.writer.Send(ctx, records...)
 }

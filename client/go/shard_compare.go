@@ -17,7 +17,8 @@ import (
 // It is fenced like every append of the shard. The shard's table must keep the key.
 //
 // A nil value counts as an empty one. A value that has changed and changed back passes. Further
-// records need a key, go into the same batch, and have no condition.
+// records need a key, and go into the same batch. Their values are not compared, but the call
+// retries while others write their keys, so those keys should belong to the owner.
 //
 // After [ErrConflict], nothing was written, and the table has shown another value: read it, and
 // decide again. A conflict never ends the shard, even with [ProducerOptions.StopAtFailure].

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -68,10 +69,11 @@ func errorInfo(err error) *errdetails.ErrorInfo {
 	return nil
 }
 
-// Retry sends a request until it is answered, fails permanently, or ctx ends. The request must be
-// one that may arrive twice: a read, InitProducer, or an append with a ProducerStamp. The first
-// attempt of these gets two seconds, and each timeout doubles that. Any other request is repeated
-// only after an error, never because its answer is late.
+// Retry sends a request until it is answered, fails permanently, or ctx ends. A read, InitProducer
+// and an append with a ProducerStamp may arrive twice. Their first attempt gets two seconds, and
+// each timeout doubles that. Any other request is repeated only after an error, never because its
+// answer is late. An append without a stamp, or a write of KeyService, is repeated only while it
+// has certainly stored nothing, so its error may mean an unknown outcome.
 func Retry[Request, Answer any](
 	ctx context.Context,
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error),
@@ -83,9 +85,14 @@ func Retry[Request, Answer any](
 		if mayArriveTwice(request) {
 			attempt, cancel = context.WithTimeout(ctx, limit)
 		}
-		answer, err := call(attempt, request)
+		var node peer.Peer
+		answer, err := call(attempt, request, grpc.Peer(&node))
 		cancel()
 		if err == nil || !retryableForStubs(err) || ctx.Err() != nil {
+			return answer, err
+		}
+		if mayStoreTwice(request) && node.Addr != nil &&
+			errorInfo(err).GetMetadata()["outcome"] != "refused" {
 			return answer, err
 		}
 		// A node gives up a little before the deadline.
@@ -97,6 +104,15 @@ func Retry[Request, Answer any](
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
+}
+
+func mayStoreTwice(request any) bool {
+	switch request.(type) {
+	case *quorumv1.AppendRequest, *quorumv1.AppendBatchRequest,
+		*quorumv1.PutRequest, *quorumv1.DeleteRequest, *quorumv1.TxnRequest:
+		return !mayArriveTwice(request)
+	}
+	return false
 }
 
 func mayArriveTwice(request any) bool {

@@ -31,6 +31,9 @@ type TableOptions struct {
 	BytesMax int64
 	// Saved is an earlier [Table.State] of the same partition, from which the table continues.
 	Saved TableState
+	// StaleOK keeps the last rows of a failed table readable. Check [Table.Err] after each read that
+	// must be current. The table of a [Shard] always stays readable, because the shard ends with it.
+	StaleOK bool
 }
 
 // TableState is the result of all records below its position.
@@ -47,7 +50,9 @@ type TableState struct {
 // step. Records without a key are ignored. If retention deletes records that
 // the table has not read, it drops all rows, because it may have missed tombstones.
 //
-// A table that has failed keeps its last rows, which then grow stale. Watch [Table.Done].
+// A table outlasts any outage, but fails for good if its topic is deleted or replaced, its access
+// is denied, or it is full. Its rows then grow stale, so Get, Len, All and State panic with the
+// failure. A program that watches [Table.Done] and goes on sets [TableOptions.StaleOK].
 type Table struct {
 	tracker
 	options TableOptions
@@ -129,6 +134,7 @@ func newTable(c *Client, at partitionName, options TableOptions) *Table {
 	saved := options.Saved
 	options.Saved, options.BytesMax = TableState{}, cmp.Or(options.BytesMax, defaultRowBytesMax)
 	t := &Table{tracker: newTracker(c, "table", at, saved.Position), options: options}
+	t.staleOK = options.StaleOK
 	t.shown.TableState = TableState{saved.Position, make(map[string][]byte, len(saved.Rows))}
 	for key, value := range saved.Rows {
 		// Some encodings, such as gob, turn an empty value into nil.
@@ -144,6 +150,7 @@ func newTable(c *Client, at partitionName, options TableOptions) *Table {
 func (t *Table) Get(key string) ([]byte, bool) {
 	t.mutex.RLock()
 	defer t.mutex.RUnlock()
+	t.mustBeCurrent(t.err)
 	value, found := t.shown.Rows[key]
 	return value, found
 }
@@ -161,6 +168,7 @@ func (t *Table) keeps(key string) bool { return t.options.Keep == nil || t.optio
 func (t *Table) Len() int {
 	t.mutex.RLock()
 	defer t.mutex.RUnlock()
+	t.mustBeCurrent(t.err)
 	return len(t.shown.Rows)
 }
 
@@ -181,6 +189,7 @@ func (t *Table) All() iter.Seq2[string, []byte] {
 func (t *Table) State() TableState {
 	t.mutex.RLock()
 	defer t.mutex.RUnlock()
+	t.mustBeCurrent(t.err)
 	return TableState{t.shown.Position, maps.Clone(t.shown.Rows)}
 }
 
@@ -211,8 +220,8 @@ func (t *Table) Done() <-chan struct{} { return t.done }
 // [ErrTopicReplaced] or [ErrRecordsLost], make a new table without a saved state.
 func (t *Table) Err() error { return t.failure() }
 
-// Close stops the table, and waits for its goroutine. The rows can still be read. It does
-// nothing to the table of a [Shard].
+// Close stops the table, and waits for its goroutine. The rows can still be read, unless the
+// table has failed before. It does nothing to the table of a [Shard].
 func (t *Table) Close() {
 	if t.end != nil {
 		t.end(ErrClosed)

@@ -31,8 +31,7 @@ type Entry struct {
 	Offset int64
 	// Next is where a later tail continues. Inside a snapshot its offset is 0, because a part of a
 	// snapshot is no state to continue from. The restored records of a topic that is not compacted
-	// do have positions, if the tail starts at the earliest record or at a position with a topic id,
-	// and the node has version 0.8.0 or newer.
+	// do have positions, if the tail starts at the earliest record or at a position with a topic id.
 	Next Position
 }
 

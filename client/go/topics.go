@@ -1,8 +1,10 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,7 +18,7 @@ import (
 type TopicOptions struct {
 	// Partitions is 1 by default.
 	Partitions uint32
-	// Replicas is 3 by default, or the number of nodes if there are fewer.
+	// Replicas is 3 by default, or the number of nodes in a smaller cluster.
 	Replicas uint32
 	// Config has settings such as "cleanup.policy": "compact"; docs/api.md lists them.
 	Config map[string]string
@@ -85,12 +87,44 @@ func (c *Client) AlterTopic(
 	return c.alter(ctx, &pb.AlterTopicRequest{Name: name, Config: config, RemoveConfig: reset})
 }
 
+// GrowthOption is an option of [Client.IncreasePartitions].
+type GrowthOption int
+
+// Force adds partitions to a compacted topic too. That is safe only if your programs choose the
+// partitions themselves, as a consumer group does in its own topic.
+const Force GrowthOption = 1
+
 // IncreasePartitions adds empty partitions until the topic has count. No record moves, so hashed
-// keys change their partition and lose their order. [Client.Lead] gets the new partitions, but an
-// existing [Producer] keeps the old count. A failure is [ErrRefused] or [ErrUnknown], and the call
-// is safe to repeat.
-func (c *Client) IncreasePartitions(ctx context.Context, name string, count uint32) (Topic, error) {
+// keys change their partition and lose their order. A get would miss them, so a topic with
+// cleanup.policy=compact or snapshot is refused without [Force]. [Client.Lead] gets the new
+// partitions, but an existing [Producer] keeps the old count. A failure is [ErrRefused] or
+// [ErrUnknown], and the call is safe to repeat.
+func (c *Client) IncreasePartitions(
+	ctx context.Context, name string, count uint32, options ...GrowthOption,
+) (Topic, error) {
+	if !slices.Contains(options, Force) {
+		if failure := c.checkGrowth(ctx, name, count); failure != nil {
+			return Topic{}, failure.with(ErrRefused).during("alter topic " + name)
+		}
+	}
 	return c.alter(ctx, &pb.AlterTopicRequest{Name: name, Partitions: &count})
+}
+
+// checkGrowth leaves a topic with a partitioner to the cluster, which refuses it even with Force.
+func (c *Client) checkGrowth(ctx context.Context, name string, count uint32) *Error {
+	topic, failure := c.describeChanged(ctx, name)
+	policy := topic.Config["cleanup.policy"]
+	if failure != nil || count <= topic.Partitions || hasPartitioner(topic.Config) ||
+		policy != "compact" && policy != "snapshot" {
+		return failure
+	}
+	return invalid("the topic has cleanup.policy=" + policy + ", so added partitions would hide " +
+		"its keys; repartition a backup with quorumctl rewrite, or pass quorum.Force if your " +
+		"programs choose partitions themselves, as consumer groups do")
+}
+
+func hasPartitioner(config map[string]string) bool {
+	return cmp.Or(config["key.partitioner"], "none") != "none"
 }
 
 // IncreaseReplicas raises the replication factor to count. The new replicas catch up after the
@@ -126,12 +160,17 @@ func (c *Client) DeleteTopic(ctx context.Context, name string) error {
 // DescribeTopic returns a topic with its settings and the nodes of its partitions. It asks the node
 // that has taken the client's last change of a topic, if it can, so that it shows that change.
 func (c *Client) DescribeTopic(ctx context.Context, name string) (Topic, error) {
-	answer, failure := invokeAt(ctx, c, c.changedAt.Load(), c.admin.DescribeTopic,
-		&pb.DescribeTopicRequest{Name: name, ClusterId: c.clusterID})
+	topic, failure := c.describeChanged(ctx, name)
 	if failure != nil {
 		return Topic{}, failure.during("describe topic " + name)
 	}
-	return topicOf(answer.Topic), nil
+	return topic, nil
+}
+
+func (c *Client) describeChanged(ctx context.Context, name string) (Topic, *Error) {
+	answer, failure := invokeAt(ctx, c, c.changedAt.Load(), c.admin.DescribeTopic,
+		&pb.DescribeTopicRequest{Name: name, ClusterId: c.clusterID})
+	return topicOf(answer.GetTopic()), failure
 }
 
 // ListTopics returns the topics by name, without those of the system. It asks the same node as

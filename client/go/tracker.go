@@ -3,6 +3,7 @@ package quorum
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -25,6 +26,8 @@ type tracker struct {
 	end       context.CancelCauseFunc
 	catchUpTo func(offset int64)
 	barrier   barrier
+	// Whether the application may read its state after a failure.
+	staleOK bool
 
 	// The reader's goroutine is the only one that writes these, so it reads them without the mutex.
 	mutex sync.RWMutex
@@ -64,6 +67,14 @@ func (t *tracker) failure() error {
 	t.mutex.RLock()
 	defer t.mutex.RUnlock()
 	return t.err
+}
+
+// mustBeCurrent guards the reads that cannot return an error. A close is no failure, because the
+// program knows of it.
+func (t *tracker) mustBeCurrent(end error) {
+	if end != nil && !t.staleOK && !errors.Is(end, ErrClosed) {
+		panic(fmt.Errorf("%w; the %s has stopped, so reading it needs the option StaleOK", end, t.kind))
+	}
 }
 
 func (t *tracker) sync(ctx context.Context) error {

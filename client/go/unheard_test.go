@@ -45,7 +45,7 @@ func TestAFailedSendIsLoggedUnlessItIsAwaited(t *testing.T) {
 	}
 }
 
-func TestCloseLogsTheSendsThatItDrops(t *testing.T) {
+func TestCloseLogsTheFailedSendsThatNobodyAwaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var logs seen
 		log := judging(&seen{}, func(ctx context.Context, _ *batchEntry) error {
@@ -62,7 +62,7 @@ func TestCloseLogsTheSendsThatItDrops(t *testing.T) {
 				}
 			}
 		}
-		expectError(t, client.Close(), nil)
+		expectError(t, client.Close(), ErrUnknown)
 		expectEqual(t, strings.Join(logs.take(), ", "), unheardSend+", "+unheardSend)
 		time.Sleep(time.Minute)
 		logs.expect(t)
@@ -72,7 +72,7 @@ func TestCloseLogsTheSendsThatItDrops(t *testing.T) {
 func TestARefusalThatEndsAShardIsReportedAndDelaysTheNextCall(t *testing.T) {
 	for _, verdict := range []error{oversized, fenced} {
 		var told seen
-		options := &LeadOptions{NoTable: true, Producer: ProducerOptions{StopAtFailure: true},
+		options := &LeadOptions{NoTable: true,
 			OnError: func(partition uint32, err error) { told.add(partition, Reason(err)) }}
 		leadTest(t, options, func(t *testing.T, l *leading) {
 			var logs seen

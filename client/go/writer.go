@@ -21,8 +21,9 @@ const (
 // Writer appends to one partition for a producer. Each append is committed, [ErrRefused] or
 // [ErrUnknown].
 //
-//   - Appends get into the log in the order of the calls. One that fails does not stop the later
-//     ones, unless [ProducerOptions.StopAtFailure] is set or the writer ends.
+//   - Appends get into the log in the order of the calls.
+//   - A failed Send ends the writer of a [NamedProducer] or a [Shard], so that nothing commits
+//     behind a lost record. Other refusals end a writer only with [ProducerOptions.StopAtFailure].
 //   - An append is in the log at most once, however often it was sent.
 //   - The records of one append are in one batch, so the log has all of them or none.
 //   - The writer ends with [ErrTopicReplaced] if the topic is restored or created again.
@@ -35,6 +36,8 @@ type Writer struct {
 	buffer  *buffer
 	at      partitionName
 	topicID uint64
+	// Whether it belongs to a named producer or a shard.
+	named bool
 	// Called with the buffer's mutex when the writer ends. May be nil.
 	onEnd func(error)
 	// Whether its token has worked for a member, so that a new signing key is worth waiting for.
@@ -65,13 +68,14 @@ type Writer struct {
 
 // newWriter needs no call, so the identity may come from any source.
 func newWriter(b *buffer, at partitionName, topicID uint64, id identity) *Writer {
-	return &Writer{buffer: b, at: at, topicID: topicID, stamp: stamp{identity: id}}
+	return &Writer{buffer: b, at: at, topicID: topicID, named: id.named, stamp: stamp{identity: id}}
 }
 
 // Send copies the records and returns without waiting for their outcome. It blocks only while the
 // producer's buffer is full, and the context limits only that wait. A failure is logged unless
 // [Pending.Wait], [Pending.Done], Flush or Close picks it up within a second.
 func (w *Writer) Send(ctx context.Context, records ...Record) *Pending {
+	w.buffer.firstSend.Do(w.buffer.enlist)
 	return w.enqueue(ctx, &Pending{async: true}, records)
 }
 
@@ -125,7 +129,11 @@ func (w *Writer) enqueue(ctx context.Context, p *Pending, records []Record) *Pen
 		failure = &Error{Code: codes.Canceled, cause: ErrClosed}
 	}
 	if failure != nil {
-		w.fail([]*Pending{p}, failure.with(ErrRefused))
+		failure = w.describe(failure.with(ErrRefused))
+		// The appends of the queue are older, so they go on. A closed writer refuses later ones anyway.
+		if b.settle(p, Committed{}, failure); !b.closed && w.endsAt(p, failure) {
+			w.end(failure)
+		}
 		return p
 	}
 	b.open[p] = struct{}{}
@@ -185,18 +193,27 @@ func (w *Writer) describe(failure *Error) *Error {
 
 // fail decides appends that are not in the queue. The caller holds the mutex.
 func (w *Writer) fail(appends []*Pending, failure *Error) {
-	failure = w.describe(failure)
+	failure, ends := w.describe(failure), false
 	for _, p := range appends {
 		w.buffer.settle(p, Committed{}, failure)
+		ends = ends || w.endsAt(p, failure)
 	}
-	if w.buffer.options.StopAtFailure && len(appends) > 0 &&
-		!(appends[0].retriesConflict && failure.cause == ErrConflict) {
+	if ends {
 		w.stop(failure)
 	}
 }
 
-// stop ends the writer because of a failure, and refuses its queue. The caller holds the mutex.
-func (w *Writer) stop(failure *Error) {
+// endsAt reports whether no append may commit behind this failed one. After the buffer's life none
+// can, and each must fail with the cause of that end.
+func (w *Writer) endsAt(p *Pending, failure *Error) bool {
+	if w.buffer.life.Err() != nil || p.retriesConflict && failure.cause == ErrConflict {
+		return false
+	}
+	return w.buffer.options.StopAtFailure || w.named && p.async
+}
+
+// end refuses all later appends because of a failure. The caller holds the mutex.
+func (w *Writer) end(failure *Error) {
 	if w.ended != nil {
 		return
 	}
@@ -205,5 +222,10 @@ func (w *Writer) stop(failure *Error) {
 	if w.onEnd != nil {
 		w.onEnd(w.ended)
 	}
+}
+
+// stop ends the writer, and also refuses its queue. The caller holds the mutex.
+func (w *Writer) stop(failure *Error) {
+	w.end(failure)
 	w.fail(w.pop(len(w.queue)), w.ended)
 }

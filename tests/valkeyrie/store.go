@@ -65,7 +65,7 @@ func (s *Store) put(
 	if opts = cmp.Or(opts, &store.WriteOptions{}); opts.KeepAlive {
 		return quorum.KeyEntry{}, store.ErrCallNotSupported
 	}
-	return s.kv.Put(ctx, key, value, &quorum.PutOptions{IfVersion: version, TTL: opts.TTL})
+	return s.kv.Put(ctx, key, value, &quorum.PutOptions{If: quorum.IfVersion(version), TTL: opts.TTL})
 }
 
 func (s *Store) Delete(ctx context.Context, key string) error { return s.kv.Delete(ctx, key, nil) }
@@ -100,7 +100,7 @@ func (s *Store) AtomicDelete(
 	if err != nil {
 		return false, err
 	}
-	err = s.kv.Delete(ctx, key, &quorum.DeleteOptions{IfVersion: version})
+	err = s.kv.Delete(ctx, key, &quorum.DeleteOptions{If: quorum.IfVersion(version)})
 	if errors.Is(err, quorum.ErrConflict) {
 		return false, store.ErrKeyModified
 	}

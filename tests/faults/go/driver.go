@@ -303,7 +303,8 @@ func tailMany(ctx context.Context, client *quorum.Client) error {
 }
 
 func table(ctx context.Context, client *quorum.Client) error {
-	table, err := client.Table(ctx, topic, 0, nil)
+	// The loop reports the table's failure itself.
+	table, err := client.Table(ctx, topic, 0, &quorum.TableOptions{StaleOK: true})
 	if err != nil {
 		return err
 	}
@@ -387,15 +388,18 @@ func keyValues(ctx context.Context, client *quorum.Client) error {
 				sayOutcome(kv.Put(ctx, words[1], []byte(words[2]), nil))
 			}
 		case "cas":
-			condition := &quorum.PutOptions{IfVersion: words[3]}
+			condition := quorum.IfVersion(words[3])
 			if words[3] == "-" {
-				condition = &quorum.PutOptions{IfAbsent: true}
+				condition = quorum.IfAbsent()
 			}
-			sayOutcome(kv.Put(ctx, words[1], []byte(words[2]), condition))
+			sayOutcome(kv.Put(ctx, words[1], []byte(words[2]), &quorum.PutOptions{If: condition}))
 		case "start":
+			var condition quorum.Precondition
+			if words[1] == "cas" {
+				condition = quorum.IfAbsent()
+			}
 			go func() {
-				_, err := kv.Put(ctx, words[2], []byte(words[3]),
-					&quorum.PutOptions{IfAbsent: words[1] == "cas"})
+				_, err := kv.Put(ctx, words[2], []byte(words[3]), &quorum.PutOptions{If: condition})
 				say("ended", words[2], outcomeOf(err))
 			}()
 		case "lease":

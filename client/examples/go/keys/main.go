@@ -27,7 +27,7 @@ func main() {
 	}
 	kv := client.KV(os.Args[2])
 
-	_, err = kv.Put(ctx, "web/color", []byte("blue"), &quorum.PutOptions{IfAbsent: true})
+	_, err = kv.Put(ctx, "web/color", []byte("blue"), &quorum.PutOptions{If: quorum.IfAbsent()})
 	if errors.Is(err, quorum.ErrUnknown) {
 		log.Print(err) // The watch shows whether the key has a value.
 	} else if err != nil && !errors.Is(err, quorum.ErrConflict) {

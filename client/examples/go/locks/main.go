@@ -56,7 +56,9 @@ func (s server) put(w http.ResponseWriter, r *http.Request) {
 func (s server) get(w http.ResponseWriter, r *http.Request) {
 	var held lease
 	err := s.machine.Sync(r.Context())
-	s.machine.View(func() { held = s.state.Leases[r.PathValue("lock")] })
+	if err == nil {
+		s.machine.View(func() { held = s.state.Leases[r.PathValue("lock")] })
+	}
 	respond(w, held, err)
 }
 

@@ -22,8 +22,6 @@ const positionKey = "_position"
 
 func run(ctx context.Context, client *quorum.Client, input, output string) error {
 	options := &quorum.LeadOptions{
-		// Otherwise the next position would commit behind a refused result, which would be lost.
-		Producer: quorum.ProducerOptions{StopAtFailure: true},
 		Table: func(uint32) quorum.TableOptions {
 			return quorum.TableOptions{Keep: func(key string) bool { return key == positionKey }}
 		},
