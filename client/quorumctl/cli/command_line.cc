@@ -46,7 +46,7 @@ Terminals:
     read binary values without docker -t.)";
 
 const VerbGroup kProgram("", kProgramHelp,
-                         "topic append tail read consume lag table offsets snapshot "
+                         "topic append tail read consume lag seek table offsets snapshot "
                          "get put delete list watch import history undo "
                          "lock lead owners "
                          "backup verify restore rewrite "

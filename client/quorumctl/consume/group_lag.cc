@@ -15,6 +15,19 @@
 namespace quorum::client::quorumctl {
 namespace {
 
+void NoteUnread(const Topic& input, uint32_t index, const v1::ReadResponse& page,
+                int64_t appended_ms, const TailRecord& first, PartitionLag* lag) {
+  const std::optional<v1::PartitionOrigin> origin = OriginOf(input, index);
+  // Restored records have only the timestamps of their producers.
+  const bool is_restored = origin.has_value() && first.offset < Offset(origin->offset());
+  const int64_t time_ms = is_restored ? first.timestamp_ms : appended_ms;
+  const int64_t now_ms = SystemClock().WallTimeMs();
+  // Each epoch begins with a control record, so the record before has the same epoch.
+  lag->unread = {page.topic_id(), first.offset, first.leader_epoch};
+  lag->behind = Offset(page.high_watermark()) - first.offset;
+  lag->age_ms = now_ms - std::clamp<int64_t>(time_ms, 0, now_ms);
+}
+
 // Finds the first unread record. The read is linearizable and follows that of the position, so a
 // valid position never lies above its high watermark.
 std::optional<Error> FindFirstUnread(const GroupCalls& calls, const Topic& input, uint32_t index,
@@ -28,37 +41,37 @@ std::optional<Error> FindFirstUnread(const GroupCalls& calls, const Topic& input
     spec.last_epoch = lag->position->last_epoch;
     spec.restored_offsets = spec.topic_id.has_value();
   }
-  const bool is_restored = static_cast<int>(index) < input.origins_size();
-  const Offset restored_end(is_restored ? input.origins(static_cast<int>(index)).offset() : 0);
+  // A group gets the changes of keys, and not their snapshot.
+  std::optional<Offset> keys_end;
   for (;;) {
     Result<v1::ReadResponse> result = ReadLog(calls.client(), spec, calls.Call());
     if (!result.ok()) return result.error();
     v1::ReadResponse& page = result.value();
-    const Offset end(page.high_watermark());
     if (page.has_snapshot_begin()) {
       const v1::TailResponse::Reset& reset = page.snapshot_begin();
       const Offset snapshot_end(reset.snapshot().end_offset());
       if (lag->position.has_value()) return PositionRemovedError(snapshot_end, reset.kind());
-      // A group gets the changes of keys, and not their snapshot.
-      if (IsCompacted(input) && spec.start < snapshot_end) {
-        spec.start = snapshot_end;
-        spec.last_epoch.reset();
-        continue;
-      }
+      if (IsCompacted(input)) keys_end = snapshot_end;
     }
+    const Offset end(page.high_watermark());
     if (spec.start > end) return PositionAheadError(end);
     for (v1::RecordBatch& batch : *page.mutable_batches()) {
       const std::vector<TailRecord> records = TakeRecords(&batch);
       if (records.empty()) continue;
-      // Restored records have only the timestamps of their producers.
-      const int64_t time_ms =
-          records[0].offset < restored_end ? records[0].timestamp_ms : batch.base_timestamp_ms();
-      const int64_t now_ms = SystemClock().WallTimeMs();
-      lag->behind = end - records[0].offset;
-      lag->age_ms = now_ms - std::clamp<int64_t>(time_ms, 0, now_ms);
+      if (records[0].offset < keys_end) {
+        lag->snapshot_end = keys_end;
+        lag->gone = ClientError(google::rpc::OUT_OF_RANGE,
+                                absl::StrCat("no position is stored, and the changes below offset ",
+                                             keys_end->value(), " are compacted into a snapshot"));
+      } else {
+        NoteUnread(input, index, page, batch.base_timestamp_ms(), records[0], lag);
+      }
       return std::nullopt;
     }
-    if (!ContinueAfter(page, &spec)) return std::nullopt;
+    if (!ContinueAfter(page, &spec)) {
+      lag->unread = {page.topic_id(), *spec.start, spec.last_epoch};
+      return std::nullopt;
+    }
   }
 }
 
@@ -71,36 +84,6 @@ std::optional<Error> JudgeAsMember(const GroupCalls& calls, const Topic& input, 
   const PartitionOffsets& offsets = listed.value().partitions(0);
   if (offsets.has_error()) return EntryErrorOf(offsets);
   return JudgePosition(position, listed.value().topic_id(), offsets);
-}
-
-PartitionLag MeasurePartition(const GroupCalls& calls, const Topic& input, const Topic& group,
-                              uint32_t index) {
-  PartitionLag lag;
-  lag.is_covered = index < group.partition_count();
-  if (lag.is_covered) {
-    const Result<KeyState> stored =
-        GetKey(calls.client(), {group.name(), input.name(), index}, calls.Call());
-    if (!stored.ok()) {
-      lag.error = stored.error();
-      return lag;
-    }
-    if (const std::optional<std::string>& value = stored.value().value) {
-      const Result<GroupPosition> position = GroupPosition::Parse(*value);
-      if (!position.ok()) {
-        lag.gone = "the stored value is no position: " + position.error().message;
-        return lag;
-      }
-      lag.position = position.value();
-    }
-  }
-  lag.error = FindFirstUnread(calls, input, index, &lag);
-  if (!lag.position.has_value()) return lag;
-  if (!lag.error.has_value()) lag.error = JudgeAsMember(calls, input, index, *lag.position);
-  if (lag.error.has_value() && WhyGone(*lag.error).has_value()) {
-    lag.gone = *WhyGone(*lag.error);
-    lag.error.reset();
-  }
-  return lag;
 }
 
 void AddOwners(const GroupCalls& calls, GroupLag* lag) {
@@ -125,7 +108,7 @@ Json PartitionLagJson(size_t index, const PartitionLag& lag) {
     json["behind"] = absl::StrCat(lag.behind);
     json["ageMs"] = absl::StrCat(lag.age_ms);
   } else {
-    json["reason"] = text::AsUtf8(lag.error.has_value() ? lag.error->ToString() : lag.gone);
+    json["reason"] = text::AsUtf8(lag.Reason());
   }
   if (!lag.owner.empty()) json["owner"] = lag.owner;
   return json;
@@ -134,16 +117,69 @@ Json PartitionLagJson(size_t index, const PartitionLag& lag) {
 }  // namespace
 
 const char* LagStateName(LagState state) {
-  constexpr std::array kNames = {"current", "behind", "unknown", "uncovered", "gone"};
-  static_assert(kNames.size() == static_cast<size_t>(LagState::kGone) + 1);
+  constexpr std::array kNames = {"current", "behind", "unknown", "uncovered", "gone", "blocked"};
+  static_assert(kNames.size() == static_cast<size_t>(LagState::kBlocked) + 1);
   return kNames.at(static_cast<size_t>(state));
 }
 
 LagState PartitionLag::state() const {
+  if (!blocked.empty()) return LagState::kBlocked;
   if (!is_covered) return LagState::kUncovered;
-  if (!gone.empty()) return LagState::kGone;
+  if (gone.has_value()) return LagState::kGone;
   if (error.has_value()) return LagState::kUnknown;
   return behind > 0 ? LagState::kBehind : LagState::kCurrent;
+}
+
+std::string PartitionLag::Reason() const {
+  if (gone.has_value()) return WhyGone(*gone).value();
+  return error.has_value() ? error->ToString() : blocked;
+}
+
+std::optional<v1::PartitionOrigin> OriginOf(const Topic& input, uint32_t index) {
+  if (static_cast<int>(index) >= input.origins_size()) return std::nullopt;
+  return input.origins(static_cast<int>(index));
+}
+
+PartitionLag MeasureFrom(const GroupCalls& calls, const Topic& input, uint32_t index,
+                         const std::optional<GroupPosition>& position) {
+  PartitionLag lag;
+  lag.position = position;
+  lag.error = FindFirstUnread(calls, input, index, &lag);
+  if (!position.has_value()) return lag;
+  if (!lag.error.has_value()) lag.error = JudgeAsMember(calls, input, index, *position);
+  if (lag.error.has_value() && WhyGone(*lag.error).has_value()) std::swap(lag.gone, lag.error);
+  return lag;
+}
+
+PartitionLag MeasurePartition(const GroupCalls& calls, const Topic& input, const Topic& group,
+                              uint32_t index) {
+  PartitionLag lag;
+  if (const std::optional<GroupFault> fault = FindInputFault(input, group.name())) {
+    lag.blocked = absl::StrCat(fault->why, "; ", fault->advice);
+    return lag;
+  }
+  if (index >= group.partition_count()) {
+    lag = MeasureFrom(calls, input, index, std::nullopt);
+    lag.is_covered = false;
+    return lag;
+  }
+  const Result<KeyState> key =
+      GetKey(calls.client(), {group.name(), input.name(), index}, calls.Call());
+  if (!key.ok()) {
+    lag.error = key.error();
+    return lag;
+  }
+  if (!key.value().value.has_value()) return MeasureFrom(calls, input, index, std::nullopt);
+  const Result<GroupPosition> position = GroupPosition::Parse(*key.value().value);
+  if (position.ok()) {
+    lag = MeasureFrom(calls, input, index, position.value());
+  } else {
+    lag.gone = ClientError(google::rpc::OUT_OF_RANGE,
+                           "the stored value is no position: " + position.error().message);
+  }
+  lag.stored = key.value().value;
+  lag.version = key.value().version;
+  return lag;
 }
 
 void MeasureGroups(GroupCalls& calls, bool with_owners, std::vector<GroupLag>* groups) {

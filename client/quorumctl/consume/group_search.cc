@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -47,24 +48,28 @@ bool IsPositionRecord(const v1::Record& record, const ReadableTopics& topics) {
   return GroupPosition::Parse(record.value()).ok();
 }
 
-Result<bool> BeginsWithPosition(const GroupCalls& calls, const Topic& topic,
-                                const ReadableTopics& topics) {
-  ReadSpec spec{{topic.name(), 0}};
+enum class PartitionSample { kEmpty, kPositions, kOtherData };
+
+Result<PartitionSample> SamplePartition(const GroupCalls& calls, const PartitionName& partition,
+                                        const ReadableTopics& topics) {
+  ReadSpec spec{partition};
   spec.max_records = kSampleRecords;
   spec.linearizable = true;
   int64_t seen = 0;
+  bool has_values = false;
   for (int pages = 0; pages < kSamplePagesMax && seen < kSampleRecords; ++pages) {
     Result<v1::ReadResponse> page = ReadLog(calls.client(), spec, calls.Call());
     if (!page.ok()) return page.error();
     for (v1::RecordBatch& batch : *page.value().mutable_batches()) {
       for (const TailRecord& record : TakeRecords(&batch)) {
-        if (IsPositionRecord(record.record, topics)) return true;
+        if (IsPositionRecord(record.record, topics)) return PartitionSample::kPositions;
+        has_values = has_values || record.record.has_value();
         ++seen;
       }
     }
     if (!ContinueAfter(page.value(), &spec)) break;
   }
-  return false;
+  return has_values ? PartitionSample::kOtherData : PartitionSample::kEmpty;
 }
 
 // The topic or its input is denied, or was deleted meanwhile.
@@ -73,18 +78,41 @@ bool IsOutOfSight(const Error& error) {
          error.reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-// Adds a GroupLag for each input of `group` that is `wanted`, or for all if that is empty.
+// Adds the names of the topics that `group` may consume. `is_named`: the user says it is a group.
+std::optional<Error> FindInputNames(const GroupCalls& calls, const Topic& group, bool is_named,
+                                    const ReadableTopics& topics, std::set<std::string>* names) {
+  for (uint32_t index = 0; index < group.partition_count() && names->empty(); ++index) {
+    if (!is_named) {
+      const Result<PartitionSample> sample = SamplePartition(calls, {group.name(), index}, topics);
+      if (!sample.ok()) return sample.error();
+      if (sample.value() == PartitionSample::kOtherData) return std::nullopt;
+      if (sample.value() == PartitionSample::kEmpty) continue;
+    }
+    const KV positions(calls.client(), group.name(), KVOptions{calls.Call(), index});
+    const Result<std::vector<KeyEntry>> entries = positions.List("", {/*keys_only=*/true});
+    if (!entries.ok()) return entries.error();
+    for (const KeyEntry& entry : entries.value()) names->insert(entry.key);
+  }
+  const Result<v1::Owners> owners =
+      Admin(calls.client()).DescribeOwners(group.name(), "", calls.Call());
+  if (!owners.ok()) return owners.error();
+  for (const std::string& name : owners.value().groups()) {
+    // Any other member has a position, or is a leader whose name happens to be that of a topic.
+    const auto known = topics.find(name);
+    if (known == topics.end() || !IsCompacted(*known->second)) continue;
+    if (!FindInputFault(*known->second, group.name()).has_value()) names->insert(name);
+  }
+  return std::nullopt;
+}
+
+// Adds a GroupLag for each of the `names` that is `wanted`, or for all if that is empty.
 std::optional<Error> AddInputs(const GroupCalls& calls, const Topic& group,
-                               const ReadableTopics& topics, const std::string& wanted,
-                               std::vector<GroupLag>* groups) {
-  const KV positions(calls.client(), group.name(), KVOptions{calls.Call(), 0u});
-  const Result<std::vector<KeyEntry>> entries = positions.List(wanted, {/*keys_only=*/true});
-  if (!entries.ok()) return entries.error();
-  for (const KeyEntry& entry : entries.value()) {
-    if (!wanted.empty() && entry.key != wanted) continue;
-    const auto known = topics.find(entry.key);
-    if (known == topics.end() || FindInputFault(*known->second, group.name()).has_value()) continue;
-    const Result<Topic> input = Admin(calls.client()).DescribeTopic(entry.key, calls.Call());
+                               const std::set<std::string>& names, const ReadableTopics& topics,
+                               const std::string& wanted, std::vector<GroupLag>* groups) {
+  for (const std::string& name : names) {
+    if (!wanted.empty() && name != wanted) continue;
+    if (topics.count(name) == 0 || name == group.name()) continue;
+    const Result<Topic> input = Admin(calls.client()).DescribeTopic(name, calls.Call());
     if (input.ok()) {
       groups->push_back({input.value(), group});
     } else if (!IsOutOfSight(input.error())) {
@@ -116,12 +144,10 @@ FoundGroups FindGroups(GroupCalls& calls, const std::string& input, const std::s
   std::vector<std::vector<GroupLag>> groups(candidates.size());
   std::vector<std::optional<Error>> errors(candidates.size());
   calls.ForEach(candidates.size(), [&](size_t at) {
-    if (group.empty()) {
-      const Result<bool> is_group = BeginsWithPosition(calls, *candidates[at], topics);
-      if (!is_group.ok()) errors[at] = is_group.error();
-      if (!is_group.ok() || !is_group.value()) return;
-    }
-    errors[at] = AddInputs(calls, *candidates[at], topics, input, &groups[at]);
+    std::set<std::string> names;
+    errors[at] = FindInputNames(calls, *candidates[at], !group.empty(), topics, &names);
+    const auto error = AddInputs(calls, *candidates[at], names, topics, input, &groups[at]);
+    if (error.has_value()) errors[at] = error;
   });
   for (size_t at = 0; at < candidates.size(); ++at) {
     for (GroupLag& lag : groups[at]) found.groups.push_back(std::move(lag));

@@ -27,7 +27,8 @@ std::optional<ExitCode> GroupTopics::Describe(Session& session, bool creates) {
   Result<Topic> topic = session.admin.DescribeTopic(input_name, session.Call());
   if (!topic.ok()) return session.Fail(CallKind::kRead, what, topic.error(), "quorumctl status");
   input = topic.value();
-  if (const auto fault = FindInputFault(input, group_name)) {
+  const bool judges_input = !takes_blocked_input || input_name == group_name;
+  if (const auto fault = FindInputFault(input, group_name); fault.has_value() && judges_input) {
     return session.Abort(ExitCode::kRefused, what, fault->why, fault->advice);
   }
   session.need = of_verb;

@@ -1,4 +1,4 @@
-// GroupTopics: the input and the consumer group that `consume` and `lag` name.
+// GroupTopics: the input and the consumer group that `consume`, `lag` and `seek` name.
 //
 // Thread: the main thread.
 
@@ -18,6 +18,8 @@ struct GroupTopics {
   // Set by Describe.
   Topic input;
   Topic group;
+  // True: Describe also takes an input that no member can consume.
+  bool takes_blocked_input = false;
 
   // The attempt, for messages: "lag orders in group billing".
   std::string What(const Session& session) const;

@@ -3,9 +3,15 @@
 #include <algorithm>
 #include <cstddef>
 #include <set>
+#include <utility>
 
+#include "absl/algorithm/container.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "absl/time/time.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/table.h"
@@ -22,8 +28,23 @@ std::string GaugeHead(const char* name, const char* help) {
   return absl::StrCat("# HELP ", name, " ", help, "\n# TYPE ", name, " gauge\n");
 }
 
+// Such as `cluster="prod",zone="a"`.
+std::string LabelList(const ReportLabels& labels) {
+  return absl::StrJoin(labels, ",", [](std::string* out, const auto& label) {
+    const std::string value = absl::StrReplaceAll(label.second, {{"\\", "\\\\"}, {"\"", "\\\""}});
+    absl::StrAppend(out, label.first, "=\"", value, "\"");
+  });
+}
+
+std::string ReportGauge(const std::string& labels, const char* name, const char* help,
+                        int64_t value) {
+  return absl::StrCat(GaugeHead(name, help), name, labels.empty() ? "" : "{" + labels + "}", " ",
+                      value, "\n");
+}
+
 // `value_of` returns "" for a partition without a sample. No topic's name needs escapes in a label.
-std::string PartitionGauge(const std::vector<GroupLag>& groups, const char* name, const char* help,
+std::string PartitionGauge(const std::vector<GroupLag>& groups, const std::string& labels,
+                           const char* name, const char* help,
                            std::string (*value_of)(const PartitionLag&)) {
   std::string lines = GaugeHead(name, help);
   for (const GroupLag& lag : groups) {
@@ -31,7 +52,8 @@ std::string PartitionGauge(const std::vector<GroupLag>& groups, const char* name
       const std::string value = value_of(lag.partitions[index]);
       if (value.empty()) continue;
       absl::StrAppend(&lines, name, "{group=\"", lag.group.name(), "\",topic=\"", lag.input.name(),
-                      "\",partition=\"", index, "\"} ", value, "\n");
+                      "\",partition=\"", index, labels.empty() ? "\"" : "\",", labels, "} ", value,
+                      "\n");
     }
   }
   return lines;
@@ -87,19 +109,35 @@ std::string GroupLagTable(const std::vector<GroupLag>& groups) {
   return table.ToString();
 }
 
-std::string LagMetrics(const std::vector<GroupLag>& groups, bool is_complete, int64_t now_ms) {
-  constexpr char kComplete[] = "quorumctl_lag_complete";
-  constexpr char kTimestamp[] = "quorumctl_lag_timestamp_seconds";
+std::string AddReportLabel(const std::string& label, ReportLabels* labels) {
+  const std::pair<std::string, std::string> parts = absl::StrSplit(label, absl::MaxSplits('=', 1));
+  const auto& [name, value] = parts;
+  const auto fits = [](unsigned char one) { return absl::ascii_isalnum(one) || one == '_'; };
+  const bool is_name = !name.empty() && absl::ascii_isalpha(static_cast<unsigned char>(name[0])) &&
+                       absl::c_all_of(name, fits);
+  if (!is_name || value.empty() || !text::IsPrintableUtf8(value)) {
+    return absl::StrCat("\"", label, "\" is not NAME=VALUE, such as cluster=prod");
+  }
+  const bool is_own = name == "group" || name == "topic" || name == "partition";
+  if (is_own || !labels->insert(parts).second)
+    return "the series have the label " + name + " already";
+  return "";
+}
+
+std::string LagMetrics(const std::vector<GroupLag>& groups, bool is_complete, int64_t now_ms,
+                       const ReportLabels& labels) {
+  const std::string list = LabelList(labels);
   return absl::StrCat(
-      PartitionGauge(groups, "quorumctl_consumer_lag_seconds",
+      PartitionGauge(groups, list, "quorumctl_consumer_lag_seconds",
                      "The age of the first unread record, or 0.", AgeSample),
-      PartitionGauge(groups, "quorumctl_consumer_lag_offsets",
+      PartitionGauge(groups, list, "quorumctl_consumer_lag_offsets",
                      "The offsets from the first unread record to the end.", BehindSample),
-      PartitionGauge(groups, "quorumctl_consumer_blocked",
-                     "1 if the partition is gone, uncovered or unknown.", BlockedSample),
-      GaugeHead(kComplete, "0 if a failure may have hidden a group."), kComplete,
-      is_complete ? " 1\n" : " 0\n", GaugeHead(kTimestamp, "The time of this report."), kTimestamp,
-      " ", now_ms / 1000, "\n");
+      PartitionGauge(groups, list, "quorumctl_consumer_blocked",
+                     "1 if the partition is blocked, gone, uncovered or unknown.", BlockedSample),
+      ReportGauge(list, "quorumctl_lag_complete", "0 if a failure may have hidden a group.",
+                  is_complete ? 1 : 0),
+      ReportGauge(list, "quorumctl_lag_timestamp_seconds", "The time of this report.",
+                  now_ms / 1000));
 }
 
 }  // namespace quorum::client::quorumctl

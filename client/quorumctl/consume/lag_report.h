@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -18,7 +19,14 @@ std::string PartitionLagTable(const GroupLag& lag);
 // A table with a row for each group and input.
 std::string GroupLagTable(const std::vector<GroupLag>& groups);
 
+// Labels for all series of a report, by name.
+using ReportLabels = std::map<std::string, std::string>;
+
+// Adds the label NAME=VALUE. Returns what is wrong with it, or "".
+std::string AddReportLabel(const std::string& label, ReportLabels* labels);
+
 // Prometheus's text format. `is_complete` is false if groups may be missing.
-std::string LagMetrics(const std::vector<GroupLag>& groups, bool is_complete, int64_t now_ms);
+std::string LagMetrics(const std::vector<GroupLag>& groups, bool is_complete, int64_t now_ms,
+                       const ReportLabels& labels);
 
 }  // namespace quorum::client::quorumctl

@@ -10,6 +10,7 @@
 #include "absl/time/time.h"
 #include "client/cpp/consume/consumer_group.h"
 #include "client/quorumctl/cli/json.h"
+#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/consume/group_calls.h"
 #include "client/quorumctl/consume/group_lag.h"
@@ -28,17 +29,20 @@ Examples:
   quorumctl lag
   quorumctl lag orders --group=billing
   quorumctl lag orders --max-age=5m
-  quorumctl lag -o prometheus >lag.new; mv lag.new lag.prom
+  quorumctl lag -o prometheus --label=cluster=prod >lag.new; [ -s lag.new ] && mv lag.new lag.prom
 
 Rows:
   - With TOPIC and --group, each partition has a row.
   - Otherwise each group has a row for each input, with its worst state. -o json has the partitions.
-  - A group is found once it has a position in partition 0, if you may read the group and its input.
+  - A group is found once a member has run, if you may read the group and its input. To check one
+    that has not run yet, name both.
 
 States:
   - current: no record follows the position.
   - behind: records wait. Without a position, all of them do.
-  - gone: the position is unreadable, or its records were removed, lost or replaced.
+  - gone: the position is unreadable, or its records were removed, lost or replaced. Without a
+    position: keys were compacted before the group began. quorumctl seek moves such a position.
+  - blocked: no member can consume the input, such as a topic of keys without history.ms.
   - uncovered: the group lacks the partition.
   - unknown: the partition of the input or of the group has not answered.
 
@@ -48,15 +52,18 @@ Columns:
   - AGE is the time since that record was appended, by this machine's clock.
 
 Exit codes:
-  - 10 if a partition is gone or uncovered, or if its age is above --max-age.
+  - 10 if a partition is gone, blocked or uncovered, or if its age is above --max-age.
+  - 3 if --group is given without TOPIC, and no input of that group is found.
   - The code of the failed call if a partition is unknown, or if a group may be missing. With TOPIC
-    and --group, -o json then prints nothing. -o prometheus always prints its metrics.)";
+    and --group, -o json then prints nothing. -o prometheus reports the failure in its metrics.
+  - 2 if an option, the context or the credentials cannot be used. Then nothing is printed.)";
 
 struct ShowLag : Command {
   // Each name may be empty.
   GroupTopics topics;
   absl::Duration age_max = absl::InfiniteDuration();
   bool prints_metrics = false;
+  ReportLabels labels;
 
   void Declare(Options& options) override {
     options.Topic(&topics.input_name, "The input; default: all");
@@ -68,10 +75,15 @@ struct ShowLag : Command {
     };
     options.Add("--max-age", "Exit with 10 if an unread record is older than this", take).type =
         "DURATION";
+    options
+        .Add("--label", "With -o prometheus: NAME=VALUE for all series, to tell reports apart",
+             [this](const std::string& label) { return AddReportLabel(label, &labels); })
+        .Repeated();
   }
   std::string Check(const Globals& globals) override {
     prints_metrics = globals.format == Format::kPrometheus;
-    return "";
+    topics.takes_blocked_input = true;
+    return labels.empty() || prints_metrics ? "" : "--label is only for -o prometheus";
   }
   bool HasPrometheusOutput() const override { return true; }
   Need Needs() const override {
@@ -120,26 +132,31 @@ std::optional<ExitCode> ShowLag::Find(Session& session, GroupCalls& calls, Found
     return std::nullopt;
   }
   // A mistyped name must not look like a topic without problems.
-  if (const std::string named = topics.input_name + topics.group_name; !named.empty()) {
+  const std::string named = topics.input_name + topics.group_name;
+  std::optional<GroupFault> fault;
+  if (!named.empty()) {
     const Result<Topic> topic = session.admin.DescribeTopic(named, session.Call());
     if (!topic.ok()) {
       return session.Fail(CallKind::kRead, "lag " + named, topic.error(), "quorumctl status");
     }
-    const std::optional<GroupFault> fault = topics.group_name.empty()
-                                                ? FindInputFault(topic.value(), "")
-                                                : FindGroupFault(topic.value());
-    if (fault.has_value()) {
-      return session.Abort(ExitCode::kRefused, "lag " + named, fault->why, fault->advice);
-    }
+    fault = topics.group_name.empty() ? FindInputFault(topic.value(), "")
+                                      : FindGroupFault(topic.value());
   }
   *found = FindGroups(calls, topics.input_name, topics.group_name);
-  return std::nullopt;
+  if (!found->groups.empty() || !found->failures.empty()) return std::nullopt;
+  if (fault.has_value()) {
+    return session.Abort(ExitCode::kRefused, "lag " + named, fault->why, fault->advice);
+  }
+  if (topics.group_name.empty()) return std::nullopt;
+  return session.Abort(ExitCode::kNotFound, "lag " + named,
+                       "the group has no position in any topic that you may read",
+                       "name its input too, as in quorumctl lag TOPIC --group=GROUP");
 }
 
 void ShowLag::Print(const Session& session, const FoundGroups& found, bool has_failed) const {
   if (prints_metrics) {
-    session.Show(Json(),
-                 LagMetrics(found.groups, found.failures.empty(), SystemClock().WallTimeMs()));
+    session.Show(Json(), LagMetrics(found.groups, found.failures.empty(),
+                                    SystemClock().WallTimeMs(), labels));
   } else if (NamesBoth()) {
     // Alerts that are built on this JSON notice a failure by its absence.
     if (has_failed && session.json) return;
@@ -152,22 +169,30 @@ void ShowLag::Print(const Session& session, const FoundGroups& found, bool has_f
 }
 
 bool ShowLag::WarnOfProblems(const Session& session, const GroupLag& lag) const {
+  const std::string in_group = NamesBoth() ? "" : " in group " + lag.group.name();
+  if (!lag.partitions.empty() && lag.partitions[0].state() == LagState::kBlocked) {
+    session.Warn(
+        absl::StrCat(lag.input.name(), in_group, " is blocked: ", lag.partitions[0].blocked));
+    return true;
+  }
   bool has_problem = false;
   for (size_t index = 0; index < lag.partitions.size(); ++index) {
     const PartitionLag& one = lag.partitions[index];
+    const std::string partition = absl::StrCat(lag.input.name(), ":", index);
     std::string problem;
     if (!one.is_covered) {
       problem = "is uncovered; " + FindCoverageFault(lag.input, lag.group)->advice;
-    } else if (!one.gone.empty()) {
-      problem = "is gone: " + one.gone;
+    } else if (one.gone.has_value()) {
+      problem = absl::StrCat(
+          "is gone: ", one.Reason(),
+          "; run: ", Suggest("seek", {partition}, {"--group=" + lag.group.name(), "--repair"}));
     } else if (one.is_measured() && absl::Milliseconds(one.age_ms) > age_max) {
       problem = "has an unread record that is older than --max-age";
     } else {
       continue;
     }
     has_problem = true;
-    session.Warn(absl::StrCat(lag.input.name(), ":", index,
-                              NamesBoth() ? "" : " in group " + lag.group.name(), " ", problem));
+    session.Warn(absl::StrCat(partition, in_group, " ", problem));
   }
   return has_problem;
 }
@@ -177,7 +202,8 @@ ExitCode ShowLag::Run(Session& session) {
   FoundGroups found;
   if (const auto failed = Find(session, calls, &found)) {
     if (prints_metrics) {
-      session.Show(Json(), LagMetrics({}, /*is_complete=*/false, SystemClock().WallTimeMs()));
+      session.Show(Json(),
+                   LagMetrics({}, /*is_complete=*/false, SystemClock().WallTimeMs(), labels));
     }
     return *failed;
   }

@@ -102,26 +102,30 @@ void ExplainHandshakes(const Session& session, Survey* survey) {
 }
 
 // A group's trouble is not the cluster's. So it is only a note, and a failed search is no finding.
-void NoteGonePositions(const Session& session, std::vector<Finding>* findings) {
+void NoteStuckGroups(const Session& session, std::vector<Finding>* findings) {
   GroupCalls calls(session.client, kGroupSearchTime, SystemClock().Now() + kGroupSearchTime);
   FoundGroups found = FindGroups(calls);
   MeasureGroups(calls, /*with_owners=*/false, &found.groups);
   for (const GroupLag& lag : found.groups) {
-    std::vector<PartitionName> gone;
+    std::vector<PartitionName> stuck;
+    LagState worst = LagState::kCurrent;
     for (uint32_t index = 0; index < lag.input.partition_count(); ++index) {
-      if (lag.partitions[index].state() == LagState::kGone)
-        gone.push_back({lag.input.name(), index});
+      const LagState state = lag.partitions[index].state();
+      worst = std::max(worst, state);
+      if (state >= LagState::kUncovered) stuck.push_back({lag.input.name(), index});
     }
-    if (gone.empty()) continue;
-    Finding& note =
-        AddFinding(findings, Severity::kNote, "groups",
-                   absl::StrCat("the consumer group ", lag.group.name(),
-                                " is stuck, because its position is gone in ",
-                                Counted(gone.size(), "partition"), " of ", lag.input.name()));
-    note.Advise("see why, and store a new position",
+    if (stuck.empty()) continue;
+    const char* const cause = worst == LagState::kBlocked ? "no member can read "
+                              : worst == LagState::kGone  ? "its position is gone in "
+                                                          : "it lacks ";
+    Finding& note = AddFinding(
+        findings, Severity::kNote, "groups",
+        absl::StrCat("the consumer group ", lag.group.name(), " is stuck, because ", cause,
+                     Counted(stuck.size(), "partition"), " of ", lag.input.name()));
+    note.Advise("see why, and how to go on",
                 Suggest("lag", {lag.input.name()}, {"--group=" + lag.group.name()}),
                 "A consumer group is stuck");
-    note.partitions = std::move(gone);
+    note.partitions = std::move(stuck);
   }
 }
 
@@ -173,7 +177,7 @@ ExitCode Doctor::Run(Session& session) {
   }
   ExplainHandshakes(session, &survey);
   std::vector<Finding> findings = Diagnose(survey);
-  if (!survey.cluster_error.has_value()) NoteGonePositions(session, &findings);
+  if (!survey.cluster_error.has_value()) NoteStuckGroups(session, &findings);
   session.streams.out << (session.json ? Line(DoctorJson(survey, findings, /*with_details=*/false))
                                        : DoctorText(survey, ForPasting(findings, session),
                                                     session.streams.out_has_colour))

@@ -28,6 +28,8 @@ Examples:
   quorumctl owners orders --watch
   quorumctl owners orders -o json | jq -r '.members[].address'
 
+A topic may have several groups, and each owns all partitions. The table shows one group, and the
+lines below it name the others. In a consumer group's topic, each input is the name of a group.
 The command needs any role on the topic.)";
 
 struct ShowOwners : GroupCommand {
@@ -56,11 +58,8 @@ std::string IndexRanges(const Indexes& indexes) {
 }
 
 std::string OwnersText(const ShowOwners& command, const v1::Owners& owners, bool json) {
-  if (json) {
-    const Json group = {{"topic", command.topic},
-                        {"name", command.name.empty() ? "lead" : command.name}};
-    return Line(Merged(group, ToJson(owners)));
-  }
+  const std::string name = command.name.empty() ? "lead" : command.name;
+  if (json) return Line(Merged(Json{{"topic", command.topic}, {"name", name}}, ToJson(owners)));
   Table table({"MEMBER", "STATE", "ADDRESS", Numeric("OWNS"), "PARTITIONS", "STANDBY"});
   for (const v1::Owners::Member& member : owners.members()) {
     std::vector<uint32_t> owned;
@@ -74,7 +73,13 @@ std::string OwnersText(const ShowOwners& command, const v1::Owners& owners, bool
     table.AddRow({"", "unowned", "", absl::StrCat(owners.unowned_size()),
                   IndexRanges(owners.unowned()), ""});
   }
-  return table.ToString();
+  std::string lines = table.ToString();
+  for (const std::string& group : owners.groups()) {
+    if (group == name) continue;
+    absl::StrAppend(&lines, "the topic has another group with members: --name=", ShellQuote(group),
+                    "\n");
+  }
+  return lines;
 }
 
 // Returns the error that ends the watch, unless the output fails first.

@@ -21,6 +21,16 @@ class LagTest(ConsumeCase):
         groups = json.loads(self.ctl(f"lag {words} -o json", code).stdout)["groups"]
         return [(one["group"], one["topic"]) for one in groups]
 
+    def note(self):
+        def notes():
+            findings = json.loads(self.ctl("doctor -o json", None).stdout)["findings"]
+            return [one for one in findings
+                    if one["check"] == "groups" and self.group in one["command"]]
+
+        # The search of doctor has a time limit.
+        note, = wait_until("doctor names the group", notes)
+        return note
+
     def test_lag_counts_from_the_first_unread_record(self):
         self.create(2)
         self.append(["1"])
@@ -94,15 +104,66 @@ class LagTest(ConsumeCase):
         self.assertIn("quorumctl_consumer_lag_seconds" + behind, found)
         self.assertEqual(found["quorumctl_consumer_lag_offsets" + behind], 1)
         self.assertEqual(found["quorumctl_lag_complete"], 1)
-
-        def notes():
-            findings = json.loads(self.ctl("doctor -o json", None).stdout)["findings"]
-            return [one for one in findings if one["check"] == "groups"]
-
-        # The search of doctor has a time limit.
-        note, = wait_until("doctor names the group", notes)
+        note = self.note()
         self.assertEqual((note["severity"], note["partitions"]), ("note", [f"{self.topic}:0"]))
         self.ctl(note["command"].removeprefix("quorumctl "), 10)
+
+    def test_a_group_whose_input_has_lost_its_history_is_blocked(self):
+        self.create(options="--keys --config=history.ms=1d")
+        self.drain()
+        self.ctl(f"topic alter {self.topic} --config=history.ms=0")
+        series = f'{{group="{self.group}",topic="{self.topic}",partition="0"}}'
+        for words in ("", self.topic, f"--group={self.group}", self.pair):
+            done = self.ctl(f"lag {words} -o prometheus", 10)
+            self.assertEqual(samples(done.stdout)["quorumctl_consumer_blocked" + series], 1)
+            self.assertIn("no history.ms", done.stderr)
+        self.assertEqual(self.lag(10)[0]["state"], "blocked")
+        self.assertEqual(self.note()["partitions"], [f"{self.topic}:0"])
+        self.ctl(f"topic delete {self.topic}")
+        self.assertNotIn((self.group, self.topic), self.pairs(code=None))
+
+    def test_a_named_group_without_a_position_fails(self):
+        self.create()
+        self.refuses(f"lag --group={self.group}", 3, "name its input")
+        found = samples(self.ctl(f"lag --group={self.group} -o prometheus", 3).stdout)
+        self.assertEqual(found["quorumctl_lag_complete"], 0)
+        self.assertEqual(self.pairs(self.topic), [])
+
+    def test_a_group_without_a_position_in_partition_0_is_found(self):
+        self.create(2)
+        self.ctl(f'put {self.group}:1 {self.topic} {{"offset":"5000"}}')
+        for words in (self.topic, f"--group={self.group}"):
+            self.assertEqual(self.pairs(words, 10), [(self.group, self.topic)])
+
+    def test_a_member_that_a_snapshot_stops_is_found(self):
+        self.create(options="--keys --config=history.ms=1d")
+        self.ctl(f"put {self.topic} key folded")
+        self.ctl(f"backup {self.topic} --to={self.topic}.backup")
+        self.ctl(f"restore --from={self.topic}.backup --replace")
+        self.start()
+        wait_until("the member fails", self.advice)
+        self.assertEqual(self.pairs(self.topic, 10), [(self.group, self.topic)])
+
+    def test_owners_names_the_group_of_each_input(self):
+        self.create()
+        self.start()
+        wait_until("the member has joined", lambda: "owner" in self.lag()[0])
+        self.assertIn(f"--name={self.topic}\n", self.ctl(f"owners {self.group}").stdout)
+        self.assertNotIn("--name", self.ctl(f"owners {self.group} --name={self.topic}").stdout)
+
+    def test_a_label_marks_all_series_of_a_report(self):
+        self.create()
+        self.drain()
+        labels = r'--label=zone=a"\ --label=cluster=prod'
+        for words, code, count in ((self.pair, 0, 5), ("absent", 3, 2)):
+            found = samples(self.ctl(f"lag {words} -o prometheus {labels}", code).stdout)
+            self.assertEqual([name.endswith(r'cluster="prod",zone="a\"\\"}') for name in found],
+                             [True] * count)
+        for label in ("cluster", "cluster=", "1st=a", "a-b=c", "__name__=a"):
+            self.refuses(f"lag -o prometheus --label={label}", 2, "NAME=VALUE")
+        for label in ("group=a", "a=1 --label=a=2"):
+            self.refuses(f"lag -o prometheus --label={label}", 2, "already")
+        self.refuses("lag --label=a=b", 2, "only for -o prometheus")
 
     def test_metrics_tell_of_a_failure(self):
         for words in ("absent --group=absent", "absent"):

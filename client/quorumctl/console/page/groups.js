@@ -10,8 +10,8 @@ import { UNKNOWN, clock, duration, ranges, whole } from './format.js';
 
 /** @type {[string, Tone][]} The worst first. */
 const LAG_STATES = [
-  ['gone', 'bad'], ['uncovered', 'bad'], ['unknown', 'warn'], ['behind', 'info'],
-  ['current', 'good'],
+  ['blocked', 'bad'], ['gone', 'bad'], ['uncovered', 'bad'], ['unknown', 'warn'],
+  ['behind', 'info'], ['current', 'good'],
 ];
 
 /** @type {Answer<Groups> | undefined} */
