@@ -290,12 +290,9 @@ groups:
           summary: "A key on {{ $labels.instance }} has outlived its TTL by {{ $value | humanizeDuration }}."
           runbook: docs/operations/troubleshooting.md, "Leased keys do not expire"
       - alert: QuorumCertificateEndsSoon
-        # The second half is for nodes of 0.2.0, which do not say when a renewal is due.
         expr: |-
-          (quorum_certificate_expiry_seconds{job=~".*quorum.*"} - time()
-            and quorum_certificate_renewal_seconds{job=~".*quorum.*"} <= time())
-          or (quorum_certificate_expiry_seconds{job=~".*quorum.*"} - time() < 7 * 86400
-            unless quorum_certificate_renewal_seconds{job=~".*quorum.*"})
+          quorum_certificate_expiry_seconds{job=~".*quorum.*"} - time()
+          and quorum_certificate_renewal_seconds{job=~".*quorum.*"} <= time()
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -356,9 +353,10 @@ groups:
   - name: quorum-consumers
     rules:
       # A report that is incomplete or old may hide a stuck group, so it fires too, without a group.
+      # The labels of `lag --label` stay.
       - alert: QuorumConsumerGroupStuck
         expr: |-
-          group by (job, instance, group, topic) (
+          group without (partition) (
             quorumctl_consumer_lag_seconds > 600 or quorumctl_consumer_blocked == 1
             or quorumctl_lag_complete == 0 or time() - quorumctl_lag_timestamp_seconds > 600)
         for: 5m

@@ -78,7 +78,7 @@ class RewriteTest(BackupCase):
         self.assertEqual(self.ctl("table t:0"), table)
 
     def test_a_group_that_is_carried_over_handles_each_record_once(self) -> None:
-        """Follows docs/consume.md, "Carry a group over a restore"."""
+        """Follows docs/consume.md, "Move a position"."""
         def append(values: range) -> list[str]:
             lines = [f"k{value % 16}:{value}" for value in values]
             self.ctl("append t -K :", "\n".join(lines).encode())
@@ -97,13 +97,14 @@ class RewriteTest(BackupCase):
         self.ctl("rewrite t --from=before --to=after --partitions=6")
         for group, topic, option in (("renamed", "wide", "--as=wide"),
                                      ("replaced", "t", "--replace")):
-            restored = json.loads(self.ctl(f"restore t --from=after {option} -o json"))
+            self.ctl(f"restore t --from=after {option}")
             old = [json.loads(self.ctl(f"get {group}:{index} t")) for index in range(2)]
             self.ctl(f"topic alter {group} --partitions=6 --force")
             for index in range(6):
-                position = old[index % 2] | {"topicId": restored["topicId"]}
-                self.ctl(f"put {group}:{index} {topic} --value-file=-",
-                         json.dumps(position).encode())
+                seek = f"seek {topic}:{index} --group={group}"
+                first = json.loads(self.ctl(f"read {topic}:{index} --max=1 -o json"))["offset"]
+                offset = old[index % 2]["offset"]
+                self.ctl(f"{seek} --to={'earliest' if int(offset) < int(first) else offset}")
             # The sort is stable, so this also compares the order of each key's records.
             self.assertEqual(*(sorted(values, key=lambda value: int(value) % 16)
                                for values in (consume(topic, group), waiting)))

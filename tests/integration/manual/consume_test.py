@@ -30,7 +30,7 @@ NODES = "127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103"
 HELPERS = """
 feed() { seq $2 2 $3 | quorumctl append $1:$(($2 % 2)); seq $(($2 + 1)) 2 $3 |
   quorumctl append $1:$((($2 + 1) % 2)); }
-values() { quorumctl tail $1 --until-end --linearizable -o json-text |
+values() { quorumctl tail $1 --until-end -o json-text |
   jq -r 'select(.keyText != "_position").valueText'; }
 is_current() { quorumctl lag $1 --group=$2 -o json |
   jq -e 'all(.partitions[]; .state == "current")'; }
@@ -82,10 +82,10 @@ class ConsumeTest(unittest.TestCase):
     def test_no_step_of_the_page_repeats_a_record(self):
         for title, step, wanted in [("With any command", 1, ["joe"]),
                                     ("Under systemd or cron", 0, []),
-                                    ("Skip a record", 1, ["kim"]),
-                                    ("Carry a group over a restore", 0, ["lea"])]:
+                                    ("Move a position", 1, ["kim"]),
+                                    ("Move a position", 3, ["lea"])]:
             self.assertEqual(RECORDS.findall(self.printed[title][step]), wanted, title)
-        self.assertCountEqual(RECORDS.findall(self.printed["Start again"][0]),
+        self.assertCountEqual(RECORDS.findall(self.printed["Move a position"][2]),
                               ["ann", "bob", "joe", "eve", "declined", "kim"])
         self.assertEqual(self.bash("./dev ctl consume payments --group=billing --until-end -- "
                                    "cat 2>/dev/null"), "")
@@ -117,12 +117,12 @@ class ConsumeTest(unittest.TestCase):
     def test_the_shipped_alert_reads_the_file_of_the_page(self):
         lines = (self.clone / ".quorum/lag.prom").read_text().splitlines()
         samples = dict(line.split() for line in lines if not line.startswith("#"))
-        labels = '{group="billing",topic="payments",partition="1"}'
+        labels = '{group="billing",topic="payments",partition="1",cluster="dev"}'
         age, blocked = (f"quorumctl_consumer_{name}{labels}" for name in ("lag_seconds", "blocked"))
         self.assertGreater(float(samples[age]), 0)
         self.assertEqual(float(samples[age.replace('"1"', '"0"')]), 0)
         # The clock of promtool starts at 0.
-        samples |= {age: 1, "quorumctl_lag_timestamp_seconds": 0}
+        samples |= {age: 1, 'quorumctl_lag_timestamp_seconds{cluster="dev"}': 0}
         cases = [(samples, 0), (samples | {age: 601}, 1), (samples | {blocked: 1}, 1), ({}, 0)]
         alerts = 'ALERTS{alertname="QuorumConsumerGroupStuck",alertstate="firing"}'
         (self.clone / "cases.json").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
@@ -142,7 +142,15 @@ class ConsumeTest(unittest.TestCase):
             quorumctl put gone:0 payments '{{"offset":"1000"}}'
             (set +e; {export})
             cat .quorum/x.prom
-        """, 'quorumctl_consumer_blocked{group="gone",topic="payments",partition="0"} 1')
+        """, 'consumer_blocked{group="gone",topic="payments",partition="0",cluster="dev"} 1')
+
+    def test_the_job_keeps_its_last_report_if_lag_prints_nothing(self):
+        export = blocks("Watch the lag")[1].commands.replace("/lag.", "/kept.")
+        self.bash(f"""
+            (set +e; {export})
+            (set +e; export QUORUM_TLS_DIR=absent; {export}; [ ! -s .quorum/kept.new ])
+            cat .quorum/kept.prom
+        """, "quorumctl_lag_timestamp_seconds")
 
     def test_a_stop_as_the_page_advises_lets_the_command_finish(self):
         unit = re.search(r"(?m)^ExecStart=quorumctl (.*) /opt/", PAGE)[1]
@@ -174,21 +182,6 @@ class ConsumeTest(unittest.TestCase):
             quorumctl consume traced --group=tracer --create --until-end -o json-text -- cat
         """, "traceparent", "00-abc")
 
-    def test_the_stub_resumes_and_shares_its_position(self):
-        self.assertEqual(self.bash("poll 1"), "")
-        self.assertEqual(self.bash("poll 0 >/dev/null; poll 0"), "")
-        self.bash("is_current payments audit")
-
-    def test_rival_withdrawals_never_overdraw(self):
-        printed = self.bash("""
-            book bob deposit 4
-            rivals=()
-            for id in {1..6}; do { book bob $id -1 && echo paid || true; } & rivals+=($!); done
-            wait "${rivals[@]}"
-        """)
-        self.assertEqual((printed.count("paid"), printed.count("insufficient funds")), (4, 2))
-        self.assertEqual(self.bash("quorumctl list accounts --prefix=bob/ -o json | wc -l"), "5\n")
-
     def through_faults(self, program, topic, count):
         """Two copies read 900 numbers. One is frozen until the other has taken over, which is then
         killed. `count` prints how many numbers have arrived."""
@@ -209,7 +202,7 @@ class ConsumeTest(unittest.TestCase):
 
     def test_the_pipeline_writes_each_result_once(self):
         self.bash("for topic in in out; do quorumctl topic create $topic --partitions=2 "
-                  "--config=lead.timeout.ms=3s; done")
+                  "--config=lead.timeout.ms=3s --config=lead.grace.ms=300; done")
         self.through_faults(f".quorum/pipeline {NODES} in out", "in",
                             "values out | sort -u | wc -l")
         self.bash("kill $first; wait $first")
@@ -244,7 +237,7 @@ class ConsumeTest(unittest.TestCase):
         self.bash("""
             quorumctl topic create js --partitions=2
             quorumctl topic create js-group --partitions=2 --config=cleanup.policy=compact \\
-              --config=lead.timeout.ms=3s
+              --config=lead.timeout.ms=3s --config=lead.grace.ms=300
             touch printed
         """)
         program = f"node client/examples/node/consume.js {NODES} js js-group $member >>printed"
@@ -254,9 +247,8 @@ class ConsumeTest(unittest.TestCase):
             kill $first
             quorumctl append js:0 restored
             quorumctl backup js --to=js-backup
-            quorumctl restore js --from=js-backup --replace -o json >restored
-            quorumctl put js-group:0 js "$(jq -c --argjson old "$(quorumctl get js-group:0 js)" \\
-              '$old + {{topicId}}' restored)"
+            quorumctl restore js --from=js-backup --replace
+            quorumctl seek js:0 --group=js-group --keep-offsets
             : >printed
             {program} 2>errors & first=$!
             await 'grep restored printed && grep "partition 1" errors'

@@ -81,20 +81,19 @@ class ControlPlaneTest(unittest.TestCase):
         """)
         self.assertEqual((self.clone / ".quorum/world/acme.bad").read_text(), "small")
 
-    def check_that_the_stub_is_conditional_and_fenced(self) -> None:
-        self.bash('call LogService/Append <<<"$append"', '"duplicate": true')
-        later = "jq '.producer.baseSequence = 1' <<<\"$append\" | call LogService/Append || true"
-        self.bash(later, "OFFSET_MISMATCH")
-        self.bash(f"""
-            jq '{{topic, partition, name: "by-hand"}}' <<<"$append" | call LogService/InitProducer
-            {later}
-        """, "PRODUCER_FENCED")
+    def check_that_only_a_deletion_is_shown_as_one(self) -> None:
+        self.bash(r"""
+            printf '\n\2\377\376' | ./dev ctl put tenants bolt/bytes
+            ./dev ctl put tenants bolt/empty ''
+        """)
+        self.assertEqual(re.findall(r"(?m)^bolt/.*", self.bash(BLOCKS[-1].commands)),
+                         ["bolt/bytes CgL//g==", "bolt/empty "])
 
     def test_with_go(self) -> None:
         self.start_cluster()
         self.check_page(BLOCKS)
-        self.check_that_the_stub_is_conditional_and_fenced()
         self.check_that_a_failing_object_starves_no_other()
+        self.check_that_only_a_deletion_is_shown_as_one()
 
     def test_with_python(self) -> None:
         self.start_cluster()

@@ -57,6 +57,17 @@ def blocks(page):
 
 
 class FirstHourTest(unittest.TestCase):
+    def check_that_rival_withdrawals_never_overdraw(self, shell):
+        printed = shell.run(Block("""
+            book bob deposit 4
+            rivals=()
+            for id in {1..6}; do { book bob $id -1 && echo paid || true; } & rivals+=($!); done
+            wait "${rivals[@]}"
+        """, []))
+        self.assertEqual((printed.count("paid"), printed.count("insufficient funds")), (4, 2))
+        self.assertEqual(shell.run(Block("./dev ctl list accounts --prefix=bob/ | wc -l", [])),
+                         "5\n")
+
     def test_the_pages_work_in_reading_order_after_one_build(self):
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         clone = folder / "clone"
@@ -76,6 +87,7 @@ class FirstHourTest(unittest.TestCase):
         # The tutorial's audit would also pass if nothing had been decided.
         self.assertRegex(printed, r"decided once: [1-9]")
         self.assertRegex(printed, r"fencing token [1-9]\d*:[1-9]")
+        self.check_that_rival_withdrawals_never_overdraw(shell)
         install, = operations_document.sections("../clients/go.md")["Install"]
         shell.run(Block(f"./dev ctl delete live release\n{install.commands}", []))
         shell.run(Block("./dev ctl get live release", ["v2"]))

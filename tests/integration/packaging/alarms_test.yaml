@@ -317,7 +317,9 @@ tests:
     interval: 1m
     input_series:
       - {series: 'quorum_certificate_expiry_seconds{job="quorum",instance="bad"}', values: 604799+0x40}
+      - {series: 'quorum_certificate_renewal_seconds{job="quorum",instance="bad"}', values: 0+0x40}
       - {series: 'quorum_certificate_expiry_seconds{job="quorum",instance="good"}', values: 605700+0x40}
+      - {series: 'quorum_certificate_renewal_seconds{job="quorum",instance="good"}', values: 901+0x40}
       - {series: 'quorum_certificate_expiry_seconds{job="quorum",instance="new-day"}', values: 86400+0x40}
       - {series: 'quorum_certificate_renewal_seconds{job="quorum",instance="new-day"}', values: 69120+0x40}
       - {series: 'quorum_certificate_expiry_seconds{job="quorum",instance="old-year"}', values: 6307200+0x40}
@@ -365,14 +367,17 @@ tests:
       - {series: 'quorumctl_lag_complete{instance="good"}', values: 1+0x9}
       - {series: 'quorumctl_lag_timestamp_seconds{instance="good"}', values: -600+60x9}
       - {series: 'quorumctl_lag_complete{instance="cut"}', values: 0+0x9}
+      - {series: 'quorumctl_lag_complete{instance="two",cluster="staging"}', values: 1+0x9}
+      - {series: 'quorumctl_lag_complete{instance="two",cluster="prod"}', values: 0+0x9}
       - {series: 'quorumctl_lag_complete{instance="old"}', values: 1+0x9}
       - {series: 'quorumctl_lag_timestamp_seconds{instance="old"}', values: -601+0x9}
     promql_expr_test:
-      - {eval_time: 4m, expr: &GroupStuck 'count by (instance, group) (ALERTS{alertname="QuorumConsumerGroupStuck",alertstate="firing"})'}
+      - {eval_time: 4m, expr: &GroupStuck 'count by (instance, group, cluster) (ALERTS{alertname="QuorumConsumerGroupStuck",alertstate="firing"})'}
       - eval_time: 5m
         expr: *GroupStuck
         exp_samples:
           - {labels: '{instance="good",group="slow"}', value: 1}
           - {labels: '{instance="good",group="gone"}', value: 1}
           - {labels: '{instance="cut"}', value: 1}
+          - {labels: '{instance="two",cluster="prod"}', value: 1}
           - {labels: '{instance="old"}', value: 1}
