@@ -66,16 +66,19 @@ SeekPlan SeekPlanner::Repair() const {
   SeekPlan first = ToFirstRetained();
   if (first.kind != SeekPlan::Kind::kMove || !old_.stored.has_value()) return first;
   if (!old_.position.has_value()) return RefuseRepair();
-  if (int64_t end = 0; absl::SimpleAtoi(old_.gone->Detail("restored_end"), &end)) {
-    return first.position.offset >= Offset(end) ? first : ToOffset(Offset(end));
-  }
   if (old_.position->topic_id.has_value() && !IsOfThisTopic()) {
+    if (!IsCompacted(input_)) return RefuseRepair();
     // All that a group can read of a restored topic of keys was written after the restore.
-    return IsCompacted(input_) ? first : RefuseRepair();
+    if (first.text.empty()) first.text = "the group skips the unread changes of the earlier topic";
+    return first;
   }
-  const bool has_expired = old_.gone->reason != v1::ERROR_REASON_RECORDS_LOST &&
-                           old_.position->offset < first.position.offset;
-  if (!has_expired) return RefuseRepair();
+  if (int64_t end = 0; absl::SimpleAtoi(old_.gone->Detail("restored_end"), &end)) {
+    if (first.position.offset < Offset(end)) first = ToOffset(Offset(end));
+    if (first.kind != SeekPlan::Kind::kMove) return first;
+  } else if (old_.gone->reason == v1::ERROR_REASON_RECORDS_LOST ||
+             old_.position->offset >= first.position.offset) {
+    return RefuseRepair();
+  }
   return Move(first.position, absl::StrCat("the group misses any unread records below offset ",
                                            first.position.offset.value()));
 }
