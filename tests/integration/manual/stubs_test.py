@@ -44,8 +44,8 @@ class StubsTest(unittest.TestCase):
 
     def test_the_reader_resumes_and_shares_its_position(self) -> None:
         self.assertEqual(self.bash("poll 1"), "")
-        self.assertEqual(self.bash("./dev ctl append payments:0 ann >/dev/null; poll 0; poll 0"),
-                         "audited ann\n")
+        self.bash("./dev ctl append payments:0 ann")
+        self.assertEqual(self.bash("poll 0; poll 0"), "audited ann\n")
         self.bash("./dev ctl lag payments --group=audit --max-age=0")
 
     def test_the_compare_and_set_is_conditional_and_fenced(self) -> None:
