@@ -105,7 +105,7 @@ class Producer:
             value: None deletes the key.
             also: Further records for the same batch in the state's partition. Their keys must be
                 unchanged since that read too. If `get` has hashed its key, a key that hashes to
-                another partition causes one warning.
+                another partition is refused.
 
         Raises:
             ConflictError: Nothing was written. Get the key, and decide again.

@@ -14,7 +14,7 @@ import grpc
 
 from ._append import Append
 from ._attempts import Attempts, Kind
-from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed
+from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed, invalid
 from ._gatherer import Gatherer
 from ._lane import Granted, Lane, Shared
 from ._link import DESCRIBE_TOPIC
@@ -93,6 +93,18 @@ def check_request_size(what: str, size: int) -> None:
         )
 
 
+def _check_partition_of_also(state: KeyState, also: Sequence[record_pb2.Record]) -> None:
+    """A program whose get hashes keys would not find one in another partition."""
+    if (partitioner := hashed_by(state)) is None:
+        return
+    for number, record in enumerate(also):
+        if (home := partitioner.partition_of(record.key)) != state.partition:
+            raise invalid(
+                f"the key of also[{number}] hashes to partition {home}, but the batch goes to "
+                f"{state.topic}:{state.partition}; name that partition in every get of both keys"
+            )
+
+
 def _memory_of(append: Append) -> int:
     memory = append.size + _APPEND_OVERHEAD_BYTES
     for record in append.records:
@@ -151,7 +163,6 @@ class ProducerCore:
         self._failure: QuorumError | None = None
         self._unheard = Unheard(loop)
         self._stopped = False
-        self._warned_of_misplaced = False
         self._changed = asyncio.Event()
         # Appends that wait for room take turns, so that they stay in order.
         self._turn = asyncio.Lock()
@@ -209,23 +220,9 @@ class ProducerCore:
         append = self.prepare(state.topic, state.partition, records, read_at.offset, future, True)
         if not all(record.HasField("key") for record in append.records):
             raise ValueError("each record of also needs a key")
-        self._warn_if_misplaced(state, append.records[1:])
+        _check_partition_of_also(state, append.records[1:])
         append.read_at = read_at
         return append
-
-    def _warn_if_misplaced(self, state: KeyState, also: Sequence[record_pb2.Record]) -> None:
-        """This is no error, because a table or a get with a partition finds such a key."""
-        if self._warned_of_misplaced or (partitioner := hashed_by(state)) is None:
-            return
-        for number, record in enumerate(also):
-            if (home := partitioner.partition_of(record.key)) != state.partition:
-                self._warned_of_misplaced = True
-                _LOG.warning(
-                    "the key of also[%d] hashes to partition %d, but the batch goes to %s:%d; "
-                    "name that partition in every get and append of the key",
-                    number, home, state.topic, state.partition,
-                )
-                return
 
     def warn_if_grown(self, state: KeyState) -> None:
         """The producer keeps its partition count, because the order of a key depends on it."""

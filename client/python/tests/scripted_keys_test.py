@@ -76,11 +76,9 @@ class PrefixTest(Scripted):
     def test_only_a_key_of_another_tenant_is_misplaced(self) -> None:
         producer = (client := self.connect()).producer()
         state = client.get("t", "acme/db1")
-        with self.assertNoLogs("quorum_client", "WARNING"):
-            producer.compare_and_set(state, "v", also=[NewRecord("v", "acme/db1/status")])
-        with self.assertLogs("quorum_client", "WARNING") as logs:
+        producer.compare_and_set(state, "v", also=[NewRecord("v", "acme/db1/status")])
+        with self.assertRaisesRegex(RefusedError, "hashes to partition 16"):
             producer.compare_and_set(state, "v", also=[NewRecord("v", "acme2/db1")])
-        self.assertIn("hashes to partition 16", logs.output[0])
 
 
 class CompareAndSetTest(Scripted):
@@ -111,21 +109,18 @@ class CompareAndSetTest(Scripted):
         producer.compare_and_set(STATE, "v")
         self.assertEqual([batch[:3] for batch in self.node.batches()], [(1, 0, 0)] * 5)
 
-    def test_also_warns_once_of_another_partition_if_the_get_has_hashed(self) -> None:
+    def test_also_is_refused_for_another_partition_if_the_get_has_hashed(self) -> None:
         client = self.connect()
         update, state = client.producer().compare_and_set, client.get("t", "k")
         homes = {quorum.partition_of_key(key, 3) == state.partition: key for key in "abcdefgh"}
         near, far = NewRecord("v", homes[True]), NewRecord("v", homes[False])
         named = client.get("t", "k", partition=state.partition)
         self.assertEqual((named, len(dataclasses.astuple(state))), (state, 5))
-        with self.assertNoLogs("quorum_client", "WARNING"):
-            update(state, "v", also=[near])
-            update(named, "v", also=[far])
-        with self.assertLogs("quorum_client", "WARNING") as logs:
-            update(state, "v", also=[near, far, far])
-            update(state, "v", also=[far])
-        self.assertEqual((len(logs.output), len(self.node.requests)), (1, 4))
-        self.assertIn("also[1]", logs.output[0])
+        update(state, "v", also=[near])
+        update(named, "v", also=[far])
+        self.assertRaisesRegex(RefusedError, r"also\[1\] hashes", update, state, "v",
+                               also=[near, far])
+        self.assertEqual(len(self.node.requests), 2)
 
     def test_it_has_its_condition_and_a_batch_of_its_own(self) -> None:
         async def run() -> None:
