@@ -153,6 +153,8 @@ COMMANDS = [
     "quorumctl topic create mailer --config=cleanup.policy=compact -o json",
     "quorumctl consume signups --group=mailer --until-end -o json -- cat",
     "quorumctl lag signups --group=mailer -o json",
+    "quorumctl seek signups --group=mailer --to=earliest -o json",
+    "quorumctl seek signups --group=mailer --repair --dry-run -o json",
     "quorumctl topic create tenants --keys --partitions=8 --by-prefix -o json",
     "quorumctl put tenants acme/db1 small -o json",
     "quorumctl get tenants acme/db1 -o json",

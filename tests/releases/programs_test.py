@@ -102,15 +102,11 @@ class ProgramsTest(unittest.TestCase):
         done = self.finish(*build(name), self.node)
         self.assertEqual((done.stdout, done.stderr), ("RECORD_TOO_LARGE\n", ""))
 
-    def close_logs_the_sends_that_it_drops(self, name: str) -> None:
-        def drop_appends(method: str, request: bytes, send_copy: Callable[[], None]) -> None:
-            if method.startswith("Append"):
-                raise ConnectionError
-
+    def close_stores_all_sends(self, name: str) -> None:
         self.ctl("topic create orders")
-        done = self.finish(*build(name), self.start_proxy(drop_appends))
-        self.assertEqual(done.stdout, "<nil>\n")
-        self.assertRegex(done.stderr, r"nobody awaits it.*\b1000\b")
+        done = self.finish(*build(name), self.node)
+        self.assertEqual((done.stdout, done.stderr), ("<nil>\n", ""))
+        self.assertEqual(self.ctl("tail orders --until-end -o raw").split(), ["v"] * 1000)
 
     def prefix_topic_is_never_misread(self, name: str) -> None:
         """KV works, although each write loses its first response. The hash of the whole key
@@ -150,7 +146,7 @@ class ProgramsTest(unittest.TestCase):
         for release in (each for each in all_releases() if each.has("machine")):
             with self.subTest(release.name):
                 release.unpack("machine", pathlib.Path(self.folder, release.name))
-                self.ctl(f"restore locks --from={release.name}/machine --replace")
+                self.ctl(f"restore locks --from={release.name}/machine --replicas=1 --replace")
                 found = json.loads(self.finish(*build(name), self.node).stdout)
                 leases = release.read("machine")["leases"]
                 self.assertEqual({lock: found.get(lock) for lock in leases}, leases)
@@ -160,7 +156,7 @@ CHECKS = [
     (ProgramsTest.mirror_keeps_all_restored_records, ["mirror.py", "Mirror.java"]),
     (ProgramsTest.pipeline_resumes_among_restored_records, ["relay.py", "Relay.java"]),
     (ProgramsTest.handled_refusal_is_not_logged, ["refusal.py"]),
-    (ProgramsTest.close_logs_the_sends_that_it_drops, ["unflushed.go"]),
+    (ProgramsTest.close_stores_all_sends, ["unflushed.go"]),
     (ProgramsTest.further_key_joins_the_partition_of_its_state, ["FurtherKey.java"]),
     (ProgramsTest.prefix_topic_is_never_misread, ["tenant.go", "Tenant.java", "tenant.py"]),
     (ProgramsTest.machine_loads_the_data_of_each_release, ["machine.go"]),

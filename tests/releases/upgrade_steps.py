@@ -5,9 +5,15 @@ import pathlib
 
 # Facts of interface.json, each with the one that replaces it.
 FACTS: dict[str, str] = {
+    "--compress-batches has the default true": "--compress-batches has the default false",
+    "quorumctl consume --batch has the default 1000": "quorumctl consume --batch has the default 1",
 }
 # Edits of source.tar.gz that today's libraries need: the path, the old text and the new one.
 EDITS: list[tuple[str, str, str]] = [
+    ("client/examples/go/keys/main.go", "&quorum.PutOptions{IfAbsent: true}",
+     "&quorum.PutOptions{If: quorum.IfAbsent()}"),
+    ("client/go/kv_example_test.go", "&quorum.PutOptions{IfVersion: entry.Version}",
+     "&quorum.PutOptions{If: quorum.IfVersion(entry.Version)}"),
 ]
 
 
