@@ -21,6 +21,7 @@ _RUNTIME = _RPC + ["service/transport/runtime/"]
 # "Layers").
 LAYERS = {
     "service/base/grpc_version/": ["service/base/"],
+    "service/base/http/": ["service/base/"],
     "service/base/json/": ["service/base/"],
     "service/base/": ["service/base/"],
     "service/access/": ["service/base/", "service/access/"],
@@ -94,8 +95,8 @@ LIBRARIES = {
     re.compile(r"^rocksdb/"): ["storage/rocksdb/"],
     re.compile(r"^(prometheus/|microhttpd)"): ["service/server/"],
     re.compile(r"^(CLI/|nlohmann/)"): [
-        "service/base/json/", "service/access/", "service/transport/authorizer/", "service/server/",
-        "client/",
+        "service/base/http/", "service/base/json/", "service/access/",
+        "service/transport/authorizer/", "service/server/", "client/",
     ],
     re.compile(r"^gflags/"): ["service/server/", "client/"],
 }

@@ -6,9 +6,9 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "service/base/http/apiserver.h"
 #include "service/base/tls/peer_names.h"
 #include "service/server/cli/initial_voters.h"
-#include "service/server/founding/marker.h"
 
 namespace quorum::server {
 namespace {
@@ -20,7 +20,7 @@ bool IsListenAddressOrEmpty(const std::string& text) {
 }
 
 bool IsKubernetesNameOrEmpty(const std::string& text) {
-  return text.empty() || IsKubernetesName(text);
+  return text.empty() || http::IsKubernetesName(text);
 }
 
 bool IsDumpFormat(const std::string& text) {
@@ -465,7 +465,8 @@ std::vector<Flag> TlsFlags(Flags* flags) {
           "polls them every 10 s, and caches them during outages. A JWT with an unknown key "
           "triggers a fetch, and gets a retriable error until the apiserver answers."),
       TextFlag("jwt_issuer", &security.jwt_issuer,
-               "[stable] With --tls-dir: the claim iss that a JWT must have."),
+               "[stable] With --tls-dir: the claim iss that a JWT must have. Default with "
+               "--jwt-kube-api: that of the token in --kube-account-dir."),
       TextFlag("jwt_audience", &security.jwt_audience,
                "[stable] With --tls-dir: the audience that the claim aud of a JWT must contain."),
       ChoiceFlag("access", &security.access,

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "service/base/cluster/voter_set.h"
+#include "service/base/http/apiserver.h"
 #include "service/base/net/address.h"
 #include "service/rpc/security_config.h"
 #include "service/server/cli/flag_values.h"
@@ -43,7 +44,7 @@ struct Flags {
   std::vector<std::string> also_ask;
   std::string founding_mark;
   std::optional<Address> kube_api;
-  std::string kube_account_dir = "/var/run/secrets/kubernetes.io/serviceaccount";
+  std::string kube_account_dir = http::kAccountDir;
   std::string peer_names;
   std::optional<Address> jwt_kube_api;
   std::string format = "text";

@@ -21,6 +21,7 @@
 #include "service/access/static_token.h"
 #include "service/base/digest.h"
 #include "service/base/fatal_error.h"
+#include "service/base/http/apiserver.h"
 #include "service/base/net/address.h"
 #include "service/base/text/paths.h"
 #include "service/base/text/shown.h"
@@ -153,6 +154,14 @@ std::optional<FatalError> ReadJwtFlags(const Flags& flags, ServeConfig* config,
   if (from_kube && !security->jwt_keys_file.empty()) {
     return ConfigError(kBadFlag, "--jwt-keys-file and --jwt-kube-api exclude each other.");
   }
+  if (from_kube && security->jwt_issuer.empty()) {
+    const absl::StatusOr<std::string> own = http::ReadAccountIssuer(flags.kube_account_dir);
+    if (!own.ok()) {
+      return ConfigError(kBadFlag, absl::StrCat("--jwt-kube-api needs --jwt-issuer, because ",
+                                                own.status().message(), "."));
+    }
+    security->jwt_issuer = *own;
+  }
   const bool has_keys = from_kube || !security->jwt_keys_file.empty();
   if (security->jwt_issuer.empty() == has_keys || security->jwt_audience.empty() == has_keys) {
     return ConfigError(kBadFlag,
@@ -210,8 +219,8 @@ std::optional<FatalError> CheckPeerPort(const ServeConfig& config, const Securit
   return std::nullopt;
 }
 
-// Sets `config->security` if --tls-dir is given, and reads no file. The rest of `config` must be
-// filled. Leaves the advertised peer address empty if it is not given.
+// Sets `config->security` if --tls-dir is given. The rest of `config` must be filled.
+// Leaves the advertised peer address empty if it is not given.
 std::optional<FatalError> ReadSecurityFlags(const Flags& flags, ServeConfig* config) {
   SecurityConfig security = flags.security;
   if (security.tls_dir.empty()) return RefuseFlagsOfTls(flags);

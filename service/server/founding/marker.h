@@ -23,10 +23,6 @@ struct MarkerLocation {
   std::string account_dir;
 };
 
-// True if Kubernetes takes the text as the name of an object. Such a name needs no escapes in a
-// URL.
-bool IsKubernetesName(const std::string& text);
-
 MarkerState ReadMarker(const MarkerLocation& place);
 
 // Creates the marker atomically. ALREADY_EXISTS if there is one. After any other error, the marker

@@ -12,9 +12,9 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "service/base/http/http_client.h"
 #include "service/base/net/socket.h"
 #include "service/base/text/shown.h"
-#include "service/server/founding/http_client.h"
 
 namespace quorum::server {
 namespace {
@@ -39,7 +39,7 @@ absl::string_view LabelOnwards(absl::string_view labels, absl::string_view name)
 }
 
 ProbeResult AskAt(const Address& server, const std::string& name, const std::string& cluster_id) {
-  const absl::StatusOr<HttpReply> reply = SendHttp({server, "/metrics"});
+  const absl::StatusOr<http::HttpReply> reply = http::SendHttp({server, "/metrics"});
   if (!reply.ok()) return Silence(name, std::string(reply.status().message()));
   if (reply->status != 200) {
     return Silence(name, absl::StrCat("/metrics has the status ", reply->status));

@@ -10,7 +10,7 @@
 #include "service/access/jwt.h"
 #include "service/access/key_set.h"
 #include "service/base/check.h"
-#include "service/server/founding/apiserver.h"
+#include "service/base/http/apiserver.h"
 
 namespace quorum::server {
 namespace {
@@ -69,12 +69,12 @@ MonoTime KubeKeys::Round() {
 }
 
 absl::StatusOr<bool> KubeKeys::Fetch() {
-  const absl::StatusOr<HttpReply> reply =
-      CallApiserver(config_.apiserver, config_.account_dir, kKubeKeysPath);
+  const absl::StatusOr<http::HttpReply> reply =
+      http::CallApiserver(config_.apiserver, config_.account_dir, kKubeKeysPath);
   if (!reply.ok()) return reply.status();
   if (reply->status != 200) {
     return absl::UnavailableError(
-        ExplainApiRefusal(*reply, "the ClusterRole system:service-account-issuer-discovery"));
+        http::ExplainApiRefusal(*reply, "the ClusterRole system:service-account-issuer-discovery"));
   }
   if (!in_use_.empty() && reply->body == in_use_) return false;
   absl::StatusOr<access::KeySet> keys = access::KeySet::Parse(reply->body);

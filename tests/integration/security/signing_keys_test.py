@@ -136,6 +136,16 @@ class KubernetesTest(KeysCase):
         self.assertEqual(audit_lines(self.cluster, outcome="UNAUTHENTICATED"), [])
         self.assertEqual(self.findings(), "")
 
+    def test_the_issuer_is_that_of_the_nodes_own_token(self) -> None:
+        self.api.token = self.issuer.token("node", iss="https://own.test")
+        self.api.write("token", self.api.token)
+        self.cluster.flags.append("--jwt-issuer=")
+        self.cluster.start()
+        self.open_topic()
+        own = self.issuer.token("api", iss="https://own.test")
+        self.assertEqual(self.verdict(own).reason, "OK")
+        self.assertIn("`iss`", self.verdict(self.issuer.token("api")).message)
+
     def test_a_retired_key_ends_its_streams_without_a_new_call(self) -> None:
         self.cluster.start()
         self.open_topic()

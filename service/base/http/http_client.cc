@@ -1,4 +1,4 @@
-#include "service/server/founding/http_client.h"
+#include "service/base/http/http_client.h"
 
 #include <httplib.h>
 
@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 
-namespace quorum::server {
+namespace quorum::http {
 namespace {
 
 constexpr time_t kHttpWaitSeconds = 2;
@@ -71,4 +71,4 @@ absl::StatusOr<HttpReply> SendHttp(const HttpRequest& request) {
   return ExchangeHttp(client, request);
 }
 
-}  // namespace quorum::server
+}  // namespace quorum::http

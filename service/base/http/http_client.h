@@ -1,4 +1,4 @@
-// One HTTP request on a connection of its own. Only this file uses cpp-httplib.
+// One HTTP request on a connection of its own.
 //
 // Thread: any. The calls block; each wait for the network ends after two seconds.
 
@@ -9,7 +9,7 @@
 #include "absl/status/statusor.h"
 #include "service/base/net/address.h"
 
-namespace quorum::server {
+namespace quorum::http {
 
 struct HttpRequest {
   Address server;
@@ -31,4 +31,4 @@ struct HttpReply {
 // UNAVAILABLE if no complete response has arrived. Redirects are not followed.
 absl::StatusOr<HttpReply> SendHttp(const HttpRequest& request);
 
-}  // namespace quorum::server
+}  // namespace quorum::http

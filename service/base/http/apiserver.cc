@@ -1,22 +1,27 @@
-#include "service/server/founding/apiserver.h"
+#include "service/base/http/apiserver.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <cstddef>
 #include <cstring>
 #include <fstream>
 #include <nlohmann/json.hpp>
+#include <vector>
 
 #include "absl/status/status.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "service/base/text/shown.h"
 
-namespace quorum::server {
+namespace quorum::http {
 namespace {
 
 constexpr size_t kApiMessageMax = 400;
+constexpr size_t kKubernetesNameMax = 253;
 
-}  // namespace
-
+// Returns the first word of the file.
 absl::StatusOr<std::string> ReadAccountFile(const std::string& account_dir, const char* name) {
   const std::string path = absl::StrCat(account_dir, "/", name);
   std::string word;
@@ -30,6 +35,30 @@ absl::StatusOr<std::string> ReadAccountFile(const std::string& account_dir, cons
       absl::StrCat(path, " is missing or empty; mount the token of the service account"));
 }
 
+}  // namespace
+
+bool IsKubernetesName(const std::string& text) {
+  const auto is_plain = [](unsigned char c) {
+    return absl::ascii_islower(c) || absl::ascii_isdigit(c);
+  };
+  const auto is_allowed = [&](unsigned char c) { return is_plain(c) || c == '-' || c == '.'; };
+  return !text.empty() && text.size() <= kKubernetesNameMax &&
+         std::all_of(text.begin(), text.end(), is_allowed) &&
+         is_plain(static_cast<unsigned char>(text.front())) &&
+         is_plain(static_cast<unsigned char>(text.back()));
+}
+
+absl::StatusOr<std::string> ReadAccountIssuer(const std::string& account_dir) {
+  const absl::StatusOr<std::string> token = ReadAccountFile(account_dir, "token");
+  if (!token.ok()) return token.status();
+  const std::vector<std::string> parts = absl::StrSplit(*token, '.');
+  std::string claims;
+  if (parts.size() == 3 && absl::WebSafeBase64Unescape(parts[1], &claims)) {
+    if (std::string issuer = TextInJson(claims, "/iss"); !issuer.empty()) return issuer;
+  }
+  return absl::UnavailableError(absl::StrCat(account_dir, "/token is no JWT with an issuer"));
+}
+
 absl::StatusOr<HttpReply> CallApiserver(const Address& apiserver, const std::string& account_dir,
                                         const std::string& path, const std::string& body) {
   const absl::StatusOr<std::string> token = ReadAccountFile(account_dir, "token");
@@ -39,6 +68,17 @@ absl::StatusOr<HttpReply> CallApiserver(const Address& apiserver, const std::str
   if (reply.ok()) return reply;
   return absl::UnavailableError(
       absl::StrCat("the apiserver at ", apiserver.ToString(), ": ", reply.status().message()));
+}
+
+absl::StatusOr<HttpReply> CallNamespace(const Address& apiserver, const std::string& account_dir,
+                                        const std::string& resource, const std::string& body) {
+  const absl::StatusOr<std::string> space = ReadAccountFile(account_dir, "namespace");
+  if (!space.ok()) return space.status();
+  if (!IsKubernetesName(*space)) {
+    return absl::UnavailableError(absl::StrCat(account_dir, "/namespace holds no name"));
+  }
+  return CallApiserver(apiserver, account_dir,
+                       absl::StrCat("/api/v1/namespaces/", *space, "/", resource), body);
 }
 
 std::string TextInJson(const std::string& body, const char* pointer) {
@@ -59,4 +99,4 @@ std::string ExplainApiRefusal(const HttpReply& reply, const char* needed) {
   return text;
 }
 
-}  // namespace quorum::server
+}  // namespace quorum::http
