@@ -1,4 +1,4 @@
-"""The part of a Kubernetes apiserver that has ConfigMaps and a key set, on 127.0.0.1 over TLS."""
+"""The part of a Kubernetes apiserver that has ConfigMaps, Secrets and a key set, over TLS."""
 
 import http.server
 import json
@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-_CONFIG_MAPS = "/api/v1/namespaces/shop/configmaps"
+_NAMESPACE = "/api/v1/namespaces/shop/"
 
 
 def make_certificate(stem: str, address: str) -> None:
@@ -23,6 +23,8 @@ def make_certificate(stem: str, address: str) -> None:
 
 class _Handler(http.server.BaseHTTPRequestHandler):
     server: "MockApiserver"
+    # A client waits for "100 Continue" before it sends a large body.
+    protocol_version = "HTTP/1.1"
 
     def do_GET(self) -> None:
         self._serve(None)
@@ -52,12 +54,16 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             return 403, {"message": "configmaps is forbidden"}
         if self.path == "/openid/v1/jwks":
             return 200, api.key_set
-        if posted is None:
-            found = api.objects.get(self.path.removeprefix(_CONFIG_MAPS + "/"))
-            return (404, {"message": "not found"}) if found is None else (200, found)
-        if self.path != _CONFIG_MAPS or self.headers["Content-Type"] != "application/json":
+        resource, _, name = self.path.removeprefix(_NAMESPACE).partition("/")
+        objects = {"configmaps": api.objects, "secrets": api.secrets}.get(resource)
+        if objects is None:
             return 400, {"message": "bad request"}
-        if api.objects.setdefault(posted["metadata"]["name"], posted) is not posted:
+        if posted is None:
+            found = objects.get(name)
+            return (404, {"message": "not found"}) if found is None else (200, found)
+        if name or self.headers["Content-Type"] != "application/json":
+            return 400, {"message": "bad request"}
+        if objects.setdefault(posted["metadata"]["name"], posted) is not posted:
             return 409, {"message": "already exists"}
         return 201, posted
 
@@ -75,6 +81,7 @@ class MockApiserver(http.server.ThreadingHTTPServer):
         self.authority = (f"[{host}]" if ":" in host else host) + f":{self.server_port}"
         self.account = account
         self.objects: dict[str, Any] = {}
+        self.secrets: dict[str, Any] = {}
         self.key_set: Any = {"keys": []}
         # The methods of all requests, and the methods that get 403.
         self.requests: list[str] = []
