@@ -61,13 +61,13 @@ struct TopicSpec {
   // Replicas of each partition. Range [1, number of live nodes]; empty: 3, or fewer if there
   // are too few nodes (CreateTopicRequest in admin.proto).
   std::optional<uint32_t> replicas = {};
-  // Empty: the logs are kept whole. This member and the next two need format level 1.
+  // Empty: the logs are kept whole.
   TopicConfig config = {};
   // For a restore: where the logs begin. These partitions then wait for UploadSnapshot.
   std::vector<v1::PartitionOrigin> origins = {};
   // If the topic of that name has this id, it is deleted in the same step.
   std::optional<uint64_t> replace_topic_id = {};
-  // With `origins`: all leaders get a higher epoch than this. Needs format level 3 unless it is 0.
+  // With `origins`: all leaders get a higher epoch than this.
   Epoch after_epoch = {};
   // See CreateTopicRequest for these two.
   std::string backup_digest = {};
@@ -167,8 +167,7 @@ class Admin {
                                    CallOptions options = {}) const;
 
   // The members of a group and their partitions, as the topic's coordinator knows them. An empty
-  // `name` means "lead". Errors: those of DescribeOwners in lead.proto. A node of an earlier
-  // release answers UNIMPLEMENTED.
+  // `name` means "lead". Errors: those of DescribeOwners in lead.proto.
   Result<v1::Owners> DescribeOwners(const std::string& topic, const std::string& name = "",
                                     CallOptions options = {}) const;
 
@@ -188,8 +187,8 @@ class Admin {
       const std::vector<PartitionName>& partitions, CallOptions options = {}) const;
 
   // Sets the settings in `config`, and returns those in `remove` to their defaults. Errors:
-  // INVALID_REQUEST, UNKNOWN_TOPIC_OR_PARTITION, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT. With
-  // `topic_id`, the topic must have that id.
+  // INVALID_REQUEST, UNKNOWN_TOPIC_OR_PARTITION, REQUEST_TIMED_OUT. With `topic_id`, the topic
+  // must have that id.
   Result<Topic> AlterTopic(const std::string& name, const TopicConfig& config,
                            const std::vector<std::string>& remove = {}, CallOptions options = {},
                            std::optional<uint64_t> topic_id = {}) const;
@@ -197,9 +196,13 @@ class Admin {
   // Adds empty partitions until the topic has `count`. No record moves, so hashed keys change their
   // partition and lose their order (docs/operations/topics.md, "Add partitions"). With `topic_id`,
   // the topic must have that id. Errors: those of AlterTopic, NOT_ENOUGH_NODES, QUOTA_EXCEEDED.
+  //
+  // With cleanup.policy=compact or snapshot, a get would miss such keys. So the call fails with the
+  // code INVALID_ARGUMENT, unless `force` says that your programs choose partitions themselves, as
+  // consumer groups do.
   Result<Topic> IncreasePartitions(const std::string& name, uint32_t count,
-                                   std::optional<uint64_t> topic_id = {},
-                                   CallOptions options = {}) const;
+                                   std::optional<uint64_t> topic_id = {}, CallOptions options = {},
+                                   bool force = false) const;
 
   // Raises the replication factor to `count`. The new replicas catch up after the call. Errors:
   // those of AlterTopic, NOT_ENOUGH_NODES, PARTITION_CREATING.
@@ -219,14 +222,14 @@ class Admin {
                                   CallOptions options = {}) const;
 
   // Makes the quarantined replica on `node` give up its log and load that of its leader. Returns
-  // when that has begun. Errors: VOTER_NOT_FOUND, REFILL_REFUSED, FORMAT_LEVEL_TOO_LOW.
+  // when that has begun. Errors: VOTER_NOT_FOUND, REFILL_REFUSED.
   Result<v1::RefillReplicaResponse> RefillReplica(const PartitionName& partition, NodeId node,
                                                   CallOptions options = {}) const;
 
   // Gives partitions other replicas, all of them or none. Returns the highest plan version of the
   // partitions, or 0 with `validate_only`. The voters change afterwards: `moving` of DescribeQuorum
   // is false once they have. Errors: UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_NODE, NODE_UNFIT,
-  // PLAN_CHANGED, PARTITION_CREATING, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+  // PLAN_CHANGED, PARTITION_CREATING, REQUEST_TIMED_OUT.
   Result<int64_t> AlterQuorum(const std::vector<Reassignment>& changes, bool validate_only = false,
                               CallOptions options = {}) const;
 
@@ -242,16 +245,16 @@ class Admin {
 
   // Begins to move all replicas away from the node, and returns how many it still has.
   // DescribeCluster shows when it is drained. Errors: UNKNOWN_NODE, NOT_ENOUGH_NODES,
-  // FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+  // REQUEST_TIMED_OUT.
   Result<uint32_t> DrainNode(NodeId node, Drain drain = Drain::kMove,
                              CallOptions options = {}) const;
   // Drains the node and all nodes with higher ids in one change, so that no replica moves between
-  // them. A controller older than 0.7.0 drains only the first. The result is as above.
+  // them. The result is as above.
   Result<uint32_t> DrainNodesFrom(NodeId node, Drain drain = Drain::kMove,
                                   CallOptions options = {}) const;
 
   // Makes the cluster forget the node. It must have no replicas, unless it is permanently `lost`.
-  // Errors: UNKNOWN_NODE, NODE_IN_USE, FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+  // Errors: UNKNOWN_NODE, NODE_IN_USE, REQUEST_TIMED_OUT.
   Result<v1::RemoveNodeResponse> RemoveNode(NodeId node, bool lost = false,
                                             CallOptions options = {}) const;
 
@@ -265,7 +268,7 @@ class Admin {
                                      CallOptions options = {}) const;
 
   // Puts and deletes grants, tokens and quotas, all or none. Returns the catalog position from
-  // which a node shows the change. Errors: FORMAT_LEVEL_TOO_LOW, REQUEST_TIMED_OUT.
+  // which a node shows the change. Errors: REQUEST_TIMED_OUT.
   Result<int64_t> AlterAccess(v1::AlterAccessRequest change, CallOptions options = {}) const;
 
   // All grants, tokens and quotas: the pages of the answer, joined.
@@ -275,7 +278,7 @@ class Admin {
   Result<v1::DescribeCallerResponse> DescribeCaller(CallOptions options = {}) const;
 
   // The report of the node that answers. To choose the node, make the client with its address alone
-  // and with ClientOptions::direct. A node of an earlier release answers UNIMPLEMENTED.
+  // and with ClientOptions::direct.
   Result<v1::DescribeNodeResponse> DescribeNode(bool with_details = false,
                                                 CallOptions options = {}) const;
 

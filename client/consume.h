@@ -20,9 +20,11 @@
 //   4. A failure pauses only its partition, with an exponential backoff that a stored batch
 //      resets. The batches then begin again with one record, and double with each success, so a bad
 //      record ends up failing alone.
-//   5. No record is skipped. A position whose records are gone pauses its partition too.
+//   5. No record is skipped. A position whose records are gone pauses its partition too. The
+//      error ends with the `quorumctl seek` that repairs it.
 // A compacted input needs history.ms. The group gets each of its changes, and a deletion is a
-// record without a value. A partition without a stored position starts behind the input's snapshot.
+// record without a value. The keys of its snapshot are no changes, so a new group that starts at
+// the earliest record fails on them, as on a position that is gone.
 //
 // A frozen member may finish its batch beside its successor. So the handler's effects need the
 // fencing token, or must be idempotent.

@@ -89,7 +89,7 @@ struct ConsumerOptions {
 
   // True: all partitions share one TailMany, which suits thousands of them. TailProgress then comes
   // only with news, and a partition that has used up its share pauses all until Next has taken its
-  // events. With a node of an older release, all partitions fail with UNIMPLEMENTED.
+  // events.
   bool one_stream = false;
 };
 

@@ -51,12 +51,11 @@ struct KeyState {
   // The epoch of the record before `next_offset`; empty if there is none.
   std::optional<Epoch> last_epoch;
   uint64_t topic_id = 0;
-  // For the conditions of KeyService. Empty without a value, and from a node before 0.5.0.
+  // For the conditions of KeyService. Empty without a value.
   std::string version = {};
 };
 
-// Errors: those of ReadLog, WRONG_CLEANUP_POLICY, SCAN_LIMIT_EXCEEDED, and the code UNIMPLEMENTED
-// from a node before 0.4.0.
+// Errors: those of ReadLog, WRONG_CLEANUP_POLICY and SCAN_LIMIT_EXCEEDED.
 Result<KeyState> GetKey(const QuorumClient& client, const GetSpec& spec,
                         const CallOptions& options = {});
 

@@ -67,7 +67,8 @@ class KeyedTable {
   // Applies the next event of the log, and waits for it at most for `time_max`. Returns true if
   // that brought the table or its snapshot further. Errors: those of a Consumer, RESOURCE_EXHAUSTED
   // at `bytes_max`, and FAILED_PRECONDITION for an uploaded snapshot, which has no keys. After an
-  // error the state stays valid, and the next call tries again from there.
+  // error the state stays valid, and the next call tries again from there. Only TOPIC_REPLACED and
+  // RECORDS_LOST are final: each later Poll, WaitFor and Sync returns them.
   Result<bool> Poll(Duration time_max);
 
   // Polls until the table has all records below `offset`, and returns its next offset. To see your
@@ -98,6 +99,8 @@ class KeyedTable {
   const TableOptions options_;
   Consumer consumer_;
   bool reading_ = false;
+  // Set once the rows are known to be wrong.
+  std::optional<Error> final_error_;
   TableFold fold_;
 };
 

@@ -35,7 +35,6 @@ class KeyCalls;
 class KeyLease;
 class KeyMirror;
 class KV;
-class LockTurn;
 class QuorumClient;
 
 // The last write of a key.
@@ -59,8 +58,9 @@ struct KeyCondition {
   std::string operand = {};
 };
 
-// An empty version or value makes the write fail with INVALID_REQUEST.
+// An empty version means that the key is absent.
 KeyCondition IfVersion(std::string version);
+// An empty value makes the write fail with INVALID_REQUEST.
 KeyCondition IfValue(std::string value);
 KeyCondition IfAbsent();
 
@@ -148,6 +148,7 @@ class KeyWatch {
   [[nodiscard]] bool Next(Duration time_max = Duration::max());
 
   // These change only inside Next. A renewal is no change, so a leased key's version may be old.
+  // `rows` CHECKs that `error` is empty, because the rows of a failed watch stay behind for ever.
   const std::map<std::string, KeyEntry>& rows() const;
   // The keys that the last step has set or deleted.
   const std::set<std::string>& changed() const;
@@ -199,7 +200,6 @@ class KeyLock {
   const KVOptions options_;
   // Set from Acquire to Release.
   std::shared_ptr<KeyLease> lease_;
-  std::shared_ptr<LockTurn> turn_;
 };
 
 class KV {

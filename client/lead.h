@@ -18,8 +18,9 @@
 //      begins when the function has returned, or when the coordinator gives up waiting.
 //   4. If a node fails, the member joins again at another one, and its functions go on.
 //   5. All shards are lost when 0.9 of the topic's `lead.timeout.ms` has passed since the member
-//      sent its last acknowledged heartbeat. If `lead.grace.ms` equals that timeout, no two
-//      members own a partition at the same time, so the function may act outside of the log too.
+//      sent its last acknowledged heartbeat. If `lead.grace.ms` equals that timeout, as it does
+//      by default, no two members own a partition at the same time. The function may then act
+//      outside of the log too.
 // docs/client-contract.md, "When a shard ends", lists what ends a shard, and what ends the member.
 //
 // Thread: any, except the client's. Each function runs on a thread of its own, and may call Leave.
@@ -102,7 +103,7 @@ class Shard {
   // Applies the records that have arrived, and returns the keys that any producer has set or
   // deleted since the last call, or since the function began. If there is none, it waits for one
   // while the state is kOwned, at most for `time_max`. CHECKs that LeadOptions::follow is set.
-  virtual std::set<std::string> AwaitChanges(Duration time_max);
+  virtual std::set<std::string> AwaitChanges(Duration time_max) = 0;
   std::set<std::string> AwaitChanges();
 
   // Appends all records or none, at most once, and waits for the outcome. The shard is lost if the
@@ -119,18 +120,19 @@ class Shard {
   // Reports that the function cannot go on, and must be followed by its return. The shard is lost,
   // and the member ends with `error`, unless LeadOptions::restart_on_error is set. After the end of
   // the shard the error is ignored, because that end has probably caused it.
-  virtual void Fail(Error /*error*/) {}
+  virtual void Fail(Error error) = 0;
 
   // Sets the key to `value` if its value is `old`. An empty optional stands for an absent key, so
   // it deletes as `value`. Otherwise the call is refused, IsConflict (get.h) is true, the table
   // shows the other value, and the shard goes on. No conflict is spurious. A value that has changed
   // and changed back passes.
   //
-  // The records of `also` need keys. They commit with the write, and have no condition. All other
+  // The records of `also` need keys, and commit with the write. Their values are not compared, but
+  // the call waits while others write those keys, so they should belong to the owner. All other
   // outcomes are those of Append. Without LeadOptions::follow the result is INVALID_ARGUMENT.
   virtual AppendOutcome CompareAndSet(std::string key, std::optional<std::string> old,
                                       std::optional<std::string> value,
-                                      std::vector<v1::Record> also = {});
+                                      std::vector<v1::Record> also = {}) = 0;
 };
 
 // The default of LeadOptions::timeout. The extra nanosecond distinguishes it from an explicit 30 s.

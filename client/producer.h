@@ -20,7 +20,7 @@
 //
 // Guarantees for each partition:
 //   1. Appends get into the log in the order of the Append calls. A refused append does not stop
-//      the appends behind it, unless ProducerOptions::stop_at_failure is set.
+//      the appends behind it, unless the producer has a name or ProducerOptions::stop_at_failure.
 //   2. An append is in the log at most once, however often it was sent, as long as the server
 //      remembers the producer. It forgets a producer after a day without an append, or if 10,000
 //      others have appended since.
@@ -40,6 +40,10 @@
 // make a new one. A producer without a name takes the next epoch itself, as soon as nothing of the
 // old epoch is on its way, and goes on.
 //
+// The caller of Append goes on before it knows the outcome. So after any failed Append, a named
+// producer refuses all later appends to that partition, and its log has no gap. A refusal of
+// AppendAndWait stops nothing, and neither does a conflict of CompareAndSet (get.h).
+//
 // Memory is bounded: while ProducerOptions::buffer_bytes_max is used up, Append waits, at most
 // until the append's own deadline. Then the append is refused, and nothing was sent.
 //
@@ -48,9 +52,9 @@
 //
 // Thread: any. Callbacks run on the client's thread and must not block. They may call Append, which
 // does not wait there, but refuses the append if there is no room. The producer has no thread of
-// its own. Ownership: it may outlive the client, whose end decides all appends. The producer's
-// destructor decides them too: appends that were not sent are refused, appends that are on their
-// way become unknown. So call Flush before it. The destructor must not run in a callback.
+// its own. Ownership: it may outlive the client, whose end closes it. The destructor flushes: it
+// waits until each append has its outcome, which the callback reports. So declare the objects that
+// callbacks use before the producer. The destructor must not run in a callback.
 
 #pragma once
 
@@ -138,8 +142,7 @@ class Producer {
   // has a name.
   void Adopt(const PartitionName& partition, const ProducerIdentity& identity);
 
-  // Decides all appends to the partition as the destructor does, and refuses later ones until
-  // Adopt.
+  // Abandons all appends to the partition as Close does, and refuses later ones until Adopt.
   void Drop(const PartitionName& partition);
 
   // Appends, and calls `done` once with the outcome. May wait for room in memory, see above.
@@ -152,6 +155,11 @@ class Producer {
   // `time_max`. Returns false if that time was too short. Does not wait for appends that begin
   // later. Must not run in a callback.
   bool Flush(Duration time_max);
+
+  // Refuses later appends, and flushes for at most `time_max`. Then it abandons the appends that
+  // are left: those that were not sent are refused, and those on their way become unknown. All have
+  // had their callbacks when it returns. Must not run in a callback.
+  void Close(Duration time_max);
 
  private:
   const std::shared_ptr<ProducerCore> core_;

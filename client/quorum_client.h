@@ -23,8 +23,9 @@
 //     later appends, the outcome is unknown.)
 //
 // Thread: any. Callbacks run on the client's thread. They must not block, and must not make
-// blocking calls. Ownership: the destructor cancels the running calls and runs their callbacks
-// before it returns. All blocking calls must have returned by then. It must not run in a callback.
+// blocking calls. Ownership: the destructor flushes all producers together, as their own
+// destructors would. It then cancels the running calls, and runs their callbacks before it returns.
+// All blocking calls must have returned by then. It must not run in a callback.
 
 #pragma once
 

@@ -1,5 +1,6 @@
 // ReadLog: reads a bounded range of one partition, one answer at a time. It does not wait for new
-// records; a Consumer does that.
+// records; a Consumer does that. The high watermark covers every append that was acknowledged
+// before the call, unless the spec has `stale_ok` or `min_offset`.
 //
 //   ReadSpec spec{{"orders", 0}, Offset(17)};
 //   for (bool more = true; more;) {
@@ -37,9 +38,9 @@ struct ReadSpec {
   std::optional<Offset> end = {};
   // The most records in one answer; at least 1. Empty: as many as fit.
   std::optional<int64_t> max_records = {};
-  // True: the high watermark covers every append that was acknowledged before the call.
+  // True: the read is linearizable even with `stale_ok` or `min_offset`.
   bool linearizable = false;
-  // The node answers only when it has all records below this offset.
+  // The node answers only when it has all records below this offset, and asks no leader.
   std::optional<Offset> min_offset = {};
   // The id that the topic must have; empty: any.
   std::optional<uint64_t> topic_id = {};
@@ -51,6 +52,8 @@ struct ReadSpec {
   std::optional<uint64_t> max_bytes = {};
   // True: with `topic_id`, the range may start among the records that a restore has brought back.
   bool restored_offsets = false;
+  // True: any replica answers, also without a leader. The answer may lack acknowledged records.
+  bool stale_ok = false;
 };
 
 // Returns the first part of the range. Errors: UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED,

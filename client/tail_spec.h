@@ -20,13 +20,6 @@ struct TailFromLatest {};
 struct TailFromTime {
   // Milliseconds since 1970 UTC; at least 0.
   int64_t timestamp_ms = 0;
-
-  // A visitor of TailStart that has no case for a time gets TailFromEarliest. So programs that are
-  // older than this alternative still compile.
-  operator TailFromEarliest&() const {
-    static TailFromEarliest earliest;
-    return earliest;
-  }
 };
 // Begins at this offset, at the first offset that the log still has, at the high watermark, or at a
 // time.
@@ -55,7 +48,8 @@ struct TailSpec {
   // fails with TOPIC_REPLACED. Empty: the id that the topic has when the tail begins.
   std::optional<uint64_t> topic_id = {};
   // True: the high watermark at the start covers every append that was acknowledged before. This
-  // needs a leader.
+  // needs a leader. A tail with TailFromLatest or `until_high_watermark` has that guarantee anyway,
+  // unless it has `stale_ok` or `min_offset`.
   bool linearizable = false;
   // The tail begins only when its node has all records below this offset. Empty: at once.
   std::optional<Offset> min_offset = {};
@@ -63,8 +57,8 @@ struct TailSpec {
   // given up records below that offset, the tail fails with RECORDS_LOST. Empty: only the records
   // that this tail delivers are protected so.
   std::optional<Epoch> last_epoch = {};
-  // True: the tail stays at a node that cannot vouch for being current, instead of going to another
-  // one. TailProgress::stalled then says that committed records may be missing.
+  // True: the tail begins without a leader, and stays at a node that cannot vouch for being
+  // current. TailProgress::stalled then says that committed records may be missing.
   bool stale_ok = false;
   // The position behind the last record that the reader has used, if that is below the offset in
   // `start`. If a recovery has given up only the records between the two, such as those of

@@ -56,7 +56,7 @@ struct UploadSpec {
   // Called with the number of bytes that the leader has. May be empty.
   std::function<void(uint64_t)> on_progress = nullptr;
   // The epoch that the reader got with `end`. The upload then fails with RECORDS_LOST if a recovery
-  // has discarded records of the state, and with UNIMPLEMENTED if the leader cannot check that.
+  // has discarded records of the state.
   Epoch last_epoch = {};
 };
 

@@ -225,17 +225,31 @@ TEST(AdminReadTest, Pages_AreJoined_AndBeginAgainIfTheTopicIsReplaced) {
   EXPECT_EQ(tokens, ",a,,b,");
 }
 
-TEST(AdminReadTest, TheWholeAnswerOfAnOlderNode_ReplacesThePagesBeforeIt) {
+TEST(AdminChangeTest, AddedPartitions_NeedForceOnlyIfTheyWouldHideKeys) {
   FakeNode node;
-  ThenPage(&node, 5, 0, "a");
-  v1::DescribeQuorumResponse whole;
-  whole.add_topics()->add_partitions()->set_partition(0);
-  whole.mutable_topics(0)->add_partitions()->set_partition(1);
-  SetAnswer(node.describe_quorum, whole);
+  SetAnswer(node.alter_topic, v1::AlterTopicResponse());
   const auto client = ClientOf({node.address()});
-  const auto quorums = Admin(*client).DescribeTopicQuorums("orders");
-  ASSERT_TRUE(quorums.ok());
-  EXPECT_EQ(quorums.value().partitions_size(), 2);
+  const auto grow = [&](const TopicConfig& config, uint32_t count, bool force = false) {
+    v1::DescribeTopicResponse described;
+    described.mutable_topic()->set_topic_id(7);
+    described.mutable_topic()->set_partition_count(2);
+    described.mutable_topic()->mutable_config()->insert(config.begin(), config.end());
+    SetAnswer(node.describe_topic, described);
+    return Admin(*client).IncreasePartitions("orders", count, {}, {}, force);
+  };
+  for (const char* policy : {"compact", "snapshot"}) {
+    const Result<Topic> refused = grow({{"cleanup.policy", policy}}, 3);
+    ASSERT_FALSE(refused.ok()) << policy;
+    EXPECT_EQ(refused.error().code, google::rpc::INVALID_ARGUMENT);
+    EXPECT_FALSE(MayHaveHappened(refused.error()));
+  }
+  EXPECT_TRUE(node.alter_topic.requests().empty());
+  EXPECT_TRUE(grow({}, 3).ok());
+  EXPECT_EQ(node.alter_topic.requests().at(0).topic_id(), 7u) << "the topic that was checked";
+  EXPECT_TRUE(grow({{"cleanup.policy", "compact"}}, 3, /*force=*/true).ok());
+  EXPECT_TRUE(grow({{"cleanup.policy", "compact"}}, 2).ok()) << "a repeated call";
+  EXPECT_TRUE(grow({{"cleanup.policy", "compact"}, {"key.partitioner", "murmur2"}}, 3).ok())
+      << "the server judges this one";
 }
 
 TEST(AdminReadTest, ErrorOfTheTopicOrThePartition_IsTheResult) {

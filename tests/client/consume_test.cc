@@ -110,15 +110,26 @@ TEST(BatchQueueTest, Reset_KeepsEarlierRecordsAndDropsLaterOnes) {
   EXPECT_EQ(WhyGone(*queue.failure()), "the records below offset 40 were removed");
 }
 
-TEST(BatchQueueTest, RecordsWithoutPositions_AreNotDelivered) {
+TEST(BatchQueueTest, SnapshotWithRecords_IsAPositionThatIsGone) {
   BatchQueue queue(std::nullopt, std::nullopt);
+  queue.Accept(TailReset{true, Offset(40), v1::SNAPSHOT_KIND_COMPACTED});
   TailRecords event = RecordsAt({3});
   event.in_snapshot = true;
   event.next_offset = Offset(0);
   queue.Accept(event);
   EXPECT_TRUE(queue.empty());
   EXPECT_FALSE(queue.start().has_value());
-  EXPECT_TRUE(queue.failure().has_value());
+  EXPECT_EQ(WhyGone(queue.failure().value()),
+            "the group has no position, and a snapshot has replaced the records below offset 40");
+}
+
+TEST(BatchQueueTest, EmptySnapshot_IsPassed) {
+  BatchQueue queue(std::nullopt, std::nullopt);
+  queue.Accept(TailReset{true, Offset(40), v1::SNAPSHOT_KIND_RESTORED});
+  queue.Accept(TailSnapshotEnd(Offset(40)));
+  queue.Accept(RecordsAt({40}));
+  EXPECT_THAT(TakeOffsets(queue, 10), ElementsAre(40));
+  EXPECT_FALSE(queue.failure().has_value());
 }
 
 TEST(BatchQueueTest, End_IsReachedByRecordsOrByProgress) {
@@ -152,7 +163,7 @@ TEST(BatchQueueTest, SnapshotOfKeys_IsSkippedOnlyWithoutAPosition) {
   const TailReset reset{true, Offset(40), v1::SNAPSHOT_KIND_COMPACTED};
   TailRecords state = RecordsAt({3});
   state.in_snapshot = true;
-  BatchQueue fresh(std::nullopt, std::nullopt, /*is_compacted=*/true);
+  BatchQueue fresh(std::nullopt, std::nullopt, /*skips_snapshot=*/true);
   fresh.Accept(ProgressAt(0, /*caught_up=*/false));
   fresh.Accept(reset);
   fresh.Accept(state);
@@ -161,7 +172,7 @@ TEST(BatchQueueTest, SnapshotOfKeys_IsSkippedOnlyWithoutAPosition) {
   EXPECT_THAT(TakeOffsets(fresh, 10), ElementsAre(41));
   EXPECT_FALSE(fresh.failure().has_value());
 
-  BatchQueue late(GroupPosition{7, Offset(3), std::nullopt}, std::nullopt, /*is_compacted=*/true);
+  BatchQueue late(GroupPosition{7, Offset(3), std::nullopt}, std::nullopt, /*skips_snapshot=*/true);
   late.Accept(reset);
   EXPECT_FALSE(late.TakeSnapshotEnd().has_value());
   EXPECT_EQ(WhyGone(late.failure().value()), "the records below offset 40 were removed");
@@ -171,9 +182,8 @@ TEST(ConsumerGroupTest, CompactedInput_NeedsAHistory) {
   Topic input;
   input.set_name("cfg");
   (*input.mutable_config())["cleanup.policy"] = "compact";
-  EXPECT_EQ(
-      FindInputFault(input, "audit").value().advice,
-      "set history.ms with quorumctl topic alter, or follow its keys with quorumctl watch cfg");
+  EXPECT_EQ(FindInputFault(input, "audit").value().advice,
+            "set history.ms with quorumctl topic alter, or follow its keys with quorumctl watch");
   (*input.mutable_config())["history.ms"] = "0";
   EXPECT_TRUE(FindInputFault(input, "audit").has_value());
   (*input.mutable_config())["history.ms"] = "1000";

@@ -2,11 +2,65 @@
 
 #include <atomic>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "google/rpc/error_details.pb.h"
 #include "service/base/check.h"
 
 namespace quorum::client {
+
+namespace {
+
+v1::AppendRequest RequestOfBatch(const v1::AppendBatchRequest::Topic& topic,
+                                 const v1::AppendBatchRequest::Partition& batch) {
+  v1::AppendRequest request;
+  request.set_topic(topic.topic());
+  if (topic.has_topic_id()) request.set_topic_id(topic.topic_id());
+  request.set_partition(batch.partition());
+  *request.mutable_records() = batch.records();
+  if (batch.has_leader_epoch()) request.set_leader_epoch(batch.leader_epoch());
+  if (batch.has_expected_offset()) request.set_expected_offset(batch.expected_offset());
+  *request.mutable_producer() = batch.producer();
+  request.set_same_keys(batch.same_keys());
+  return request;
+}
+
+v1::AppendBatchResponse::Committed CommitOfBatch(const v1::AppendResponse& response) {
+  v1::AppendBatchResponse::Committed committed;
+  if (response.has_base_offset()) committed.set_base_offset(response.base_offset());
+  if (response.has_leader_epoch()) committed.set_leader_epoch(response.leader_epoch());
+  if (response.has_leader_id()) committed.set_leader_id(response.leader_id());
+  if (response.has_topic_id()) committed.set_topic_id(response.topic_id());
+  committed.set_duplicate(response.duplicate());
+  return committed;
+}
+
+// A status without details stands for a broken connection, so it ends the stream.
+grpc::Status AppendEach(FakeNode& node, grpc::ServerContext* context,
+                        const v1::AppendBatchRequest& request, v1::AppendBatchResponse* response) {
+  for (const v1::AppendBatchRequest::Topic& topic : request.topics()) {
+    v1::AppendBatchResponse::Topic* answered = response->add_topics();
+    for (const v1::AppendBatchRequest::Partition& batch : topic.partitions()) {
+      v1::AppendBatchResponse::Partition* entry = answered->add_partitions();
+      entry->set_partition(batch.partition());
+      v1::AppendResponse answer;
+      const grpc::Status status = node.append.Run(context, RequestOfBatch(topic, batch), &answer);
+      const std::string details = status.error_details();
+      if (status.ok()) {
+        *entry->mutable_committed() = CommitOfBatch(answer);
+      } else if (details.empty()) {
+        return status;
+      } else {
+        const bool is_refused = absl::StrContains(details, "refused");
+        CHECK((is_refused ? entry->mutable_refused() : entry->mutable_unknown())
+                  ->ParseFromString(details));
+      }
+    }
+  }
+  return grpc::Status::OK;
+}
+
+}  // namespace
 
 class FakeNode::Log : public v1::LogService::Service {
  public:
@@ -23,10 +77,11 @@ class FakeNode::Log : public v1::LogService::Service {
   grpc::Status AppendStream(
       grpc::ServerContext* context,
       grpc::ServerReaderWriter<v1::AppendBatchResponse, v1::AppendBatchRequest>* stream) override {
-    if (!node_.has_streams) return grpc::Status(grpc::StatusCode::UNIMPLEMENTED, "");
     for (v1::AppendBatchRequest request; stream->Read(&request);) {
       v1::AppendBatchResponse response;
-      const grpc::Status status = node_.append_stream.Run(context, request, &response);
+      const grpc::Status status = node_.scripts_streams
+                                      ? node_.append_stream.Run(context, request, &response)
+                                      : AppendEach(node_, context, request, &response);
       if (!status.ok()) return status;
       stream->Write(response);
     }

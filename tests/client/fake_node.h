@@ -106,10 +106,13 @@ class FakeNode {
   // Ends the server: its connections break, and it refuses new ones.
   void Kill();
 
+  grpc::HealthCheckServiceInterface* health() { return server_->GetHealthCheckService(); }
+
   Script<v1::AppendRequest, v1::AppendResponse*> append;
-  // Gets each request of AppendStream, if `has_streams` is set.
+  // Gets each request of AppendStream if `scripts_streams` is set. Otherwise `append` gets each of
+  // the request's batches.
   Script<v1::AppendBatchRequest, v1::AppendBatchResponse*> append_stream;
-  std::atomic<bool> has_streams{false};
+  std::atomic<bool> scripts_streams{false};
   Script<v1::InitProducerRequest, v1::InitProducerResponse*> init_producer;
   Script<v1::TailRequest, TailWriter> tail;
   // Gets each request of TailMany. A status other than OK ends the stream.

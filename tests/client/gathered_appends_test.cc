@@ -39,13 +39,12 @@ grpc::Status CommitEntries(grpc::ServerContext* /*context*/, const v1::AppendBat
 class GatheredAppendsTest : public ProducerTest {
  protected:
   void SetUp() override {
-    node_.has_streams = true;
+    node_.scripts_streams = true;
     node_.append.Always(CommitAt(kOffsetOfCalls));
     node_.append_stream.Always(CommitEntries);
     producer_ = std::make_unique<Producer>(*client_);
-    // Until each partition has committed, and the node is known to take streams.
-    while (Round() != "100 200 300 ") {
-    }
+    // Only a partition that has committed shares a request.
+    ASSERT_EQ(Round(), "7 7 7 ");
     calls_before_ = node_.append.requests().size();
     requests_before_ = node_.append_stream.requests().size();
   }
@@ -151,13 +150,6 @@ TEST_F(GatheredAppendsTest, AnAnswerWithOtherPartitions_CommitsNothing) {
   EXPECT_THAT(Round(), testing::Not(testing::HasSubstr("00")));
 }
 
-TEST_F(GatheredAppendsTest, ANodeThatWasRolledBack_GetsCalls) {
-  node_.append_stream.Always(FailWith(grpc::StatusCode::UNIMPLEMENTED));
-  EXPECT_EQ(Round(), "7 7 7 ");
-  EXPECT_EQ(Round(), "7 7 7 ");
-  EXPECT_EQ(Requests(), 1u);
-}
-
 TEST_F(GatheredAppendsTest, ARequestThatHangs_HoldsBackNoLaterOne_AndEndsUnknown) {
   node_.append_stream.Then([](auto* context, auto&&...) { return HangUntilCancelled(context); });
   node_.append_stream.Then([](auto* context, auto&&...) { return HangUntilCancelled(context); });
@@ -167,7 +159,7 @@ TEST_F(GatheredAppendsTest, ARequestThatHangs_HoldsBackNoLaterOne_AndEndsUnknown
     ASSERT_TRUE(node_.append_stream.Await(requests_before_ + index + 1));
   }
   EXPECT_EQ(LetterOf(producer_->AppendAndWait({{"orders", 2}, {RecordOf("v")}})), 'C');
-  producer_.reset();
+  producer_->Close(Duration(0));
   EXPECT_EQ(outcomes.Letters(), "UU");
 }
 

@@ -101,16 +101,6 @@ class KVTest : public testing::Test {
     return text;
   }
 
-  // The line of the key "k" lasts as long as the result.
-  auto KeepLine() { return client_.core()->lock_lines.Enter({"live", std::nullopt, "k"}, Now()); }
-
-  MonoTime Now() const { return client_.core()->clock.Now(); }
-
-  void HoldFor(Duration time) {
-    const auto hold = [time](const KeyLock& lock) { EXPECT_FALSE(lock.AwaitLoss(time)); };
-    EXPECT_FALSE(kv_.Lock("k", {std::chrono::hours(1)}, hold).has_value());
-  }
-
   static void MustNotRun(const KeyLock&) { ADD_FAILURE() << "the function ran without the lock"; }
 
   const FakeError conflict_ = AsRefused({google::rpc::ABORTED, "CONDITION_FAILED"});
@@ -184,10 +174,20 @@ TEST_F(KVTest, AfterAnUnknownAttempt_OnlyAConflictIsARefusal) {
   }
 }
 
-TEST_F(KVTest, NodeWithoutCommit_GetsAPlainTxn) {
+TEST_F(KVTest, ProxyWithoutCommit_GetsAPlainTxn) {
   node_.commit.Always(FailWith(grpc::StatusCode::UNIMPLEMENTED));
   EXPECT_TRUE(kv_.Put("k", "v").ok());
   EXPECT_EQ(node_.txn.requests().size(), 1u);
+}
+
+TEST_F(KVTest, EmptyVersion_MeansAbsentButAnEmptyValueDoesNot) {
+  ASSERT_TRUE(kv_.Put("k", "v", {IfVersion("")}).ok());
+  ASSERT_TRUE(kv_.Delete("k", IfVersion("")).ok());
+  ASSERT_TRUE(kv_.Put("k", "v", {IfValue("")}).ok());
+  const std::vector<v1::CommitRequest> sent = node_.commit.requests();
+  EXPECT_TRUE(sent.at(0).txn().conditions(0).if_absent());
+  EXPECT_TRUE(sent.at(1).txn().conditions(0).if_absent());
+  EXPECT_TRUE(sent.at(2).txn().conditions(0).has_if_binary_value());
 }
 
 TEST_F(KVTest, ReplacedTopic_IsLookedUpAgain) {
@@ -314,6 +314,17 @@ TEST_F(KVTest, Watch_HasAnEmptyFirstStateAndEndsAtItsMemoryLimit) {
   }
 }
 
+TEST_F(KVTest, FailedWatch_ShowsNoOldRows) {
+  // The client has threads, so the child process must start afresh.
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  ServeWatch({"reset", "a=1", "synced"}, /*breaks=*/true);
+  node_.watch.Then(FailWith({google::rpc::NOT_FOUND, "UNKNOWN_TOPIC_OR_PARTITION"}));
+  KeyWatch watch = kv_.Watch("");
+  ASSERT_EQ(NextStep(watch), "a=1 a");
+  ASSERT_EQ(NextStep(watch), "UNKNOWN_TOPIC_OR_PARTITION");
+  EXPECT_DEATH(watch.rows(), "a failed watch has no rows: UNKNOWN_TOPIC_OR_PARTITION");
+}
+
 TEST_F(KVTest, Lock_SettlesAnUnknownOutcomeAndFencesAllItsWrites) {
   node_.txn.Then(FailWith(grpc::StatusCode::UNAVAILABLE));
   std::string value;
@@ -407,7 +418,7 @@ TEST_F(KVTest, WaiterNearItsLimit_TakesAFreeLockOutOfTurn) {
 
 TEST_F(KVTest, WaiterThatGetsNoPlace_WatchesTheKeyAndSendsNoTurnForAWhile) {
   node_.await_turn.Then(FailWith({google::rpc::RESOURCE_EXHAUSTED, "THROTTLED"}));
-  // The second client meets a node without the method.
+  // The second client meets a proxy that does not pass the method.
   for (int run = 0; run < 2; ++run) {
     const QuorumClient client(OptionsOfNode(node_));
     for (int i = 0; i < 2; ++i) node_.txn.Then(FailWith(conflict_));
@@ -421,70 +432,6 @@ TEST_F(KVTest, WaiterThatGetsNoPlace_WatchesTheKeyAndSendsNoTurnForAWhile) {
   EXPECT_EQ(TurnsSent(), each + each);
   EXPECT_EQ(node_.await_turn.requests().size(), 2u);
   EXPECT_EQ(node_.watch.requests().size(), 2u);
-}
-
-TEST_F(KVTest, AfterARound_AClientAsksForTheQueueAndRestsIfThereIsNone) {
-  const auto line = KeepLine();
-  const auto lock_after_round = [&] {
-    {
-      MutexLock lock(&line->mutex);
-      line->round_end = MonoTime::min();
-    }
-    HoldFor(Duration(0));
-  };
-  node_.await_turn.Then([](auto*, const auto&, v1::AwaitTurnResponse* response) {
-    response->set_called(true);
-    return grpc::Status::OK;
-  });
-  lock_after_round();
-  // The watch never answers, which must not keep the client from a free lock.
-  ServeWatch({});
-  const MonoTime began = Now();
-  lock_after_round();
-  EXPECT_GE(Now() - began, std::chrono::milliseconds(200));
-  EXPECT_EQ(TurnsSent(), "TAKE UNSPECIFIED ");
-  EXPECT_EQ(node_.await_turn.requests().size(), 2u);
-  MutexLock lock(&line->mutex);
-  EXPECT_GE(line->round_end, began + std::chrono::seconds(3));
-}
-
-TEST_F(KVTest, ClientWithoutAQueue_HasAShortRoundAfterARaceAndThenLeavesAGap) {
-  const auto line = KeepLine();
-  client_.core()->lock_lines.unqueued_until = kNever;
-  {
-    MutexLock lock(&line->mutex);
-    line->round_end = kNever;
-  }
-  HoldFor(std::chrono::milliseconds(450));
-  node_.txn.Then(FailWith(conflict_));
-  ServeWatch({"reset", "synced"});
-  HoldFor(std::chrono::milliseconds(450));
-  EXPECT_EQ(node_.watch.requests().size(), 1u);
-
-  ServeWatch({"reset", "k=" + std::string(32, 'f') + "-host-1", "synced", "k"});
-  const MonoTime began = Now();
-  HoldFor(Duration(0));
-  EXPECT_GE(Now() - began, std::chrono::milliseconds(120));
-}
-
-TEST_F(KVTest, RestingClient_DoesNotTryWhileAnotherHoldsTheLock) {
-  const auto line = KeepLine();
-  client_.core()->lock_lines.unqueued_until = kNever;
-  std::optional<MonoTime> seen_at;
-  LockOptions options{std::chrono::hours(1)};
-  options.on_wait = [&](const std::string&) { seen_at = Now(); };
-  options.cancelled = [&] { return seen_at && Now() > *seen_at + std::chrono::milliseconds(500); };
-  std::optional<Error> error;
-  // On a busy machine, a rest may end before its watch has answered.
-  for (int i = 0; i < 20 && !seen_at.has_value(); ++i) {
-    {
-      MutexLock lock(&line->mutex);
-      line->round_end = MonoTime::min();
-    }
-    ServeWatch({"reset", "k=" + std::string(32, 'f') + "-host-1", "synced"});
-    error = kv_.Lock("k", options, [](const KeyLock&) {});
-  }
-  EXPECT_EQ(error.value().code, google::rpc::CANCELLED);
 }
 
 TEST_F(KVTest, LockWithoutAWait_TriesOnce) {

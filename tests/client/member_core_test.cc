@@ -285,5 +285,19 @@ TEST_F(MemberCoreTest, AMemberWithoutACoordinatorWarnsWithTheCause) {
                                              testing::HasSubstr("LEADER_NOT_AVAILABLE")));
 }
 
+TEST_F(MemberCoreTest, AnUnownedPartitionIsAnObstacleUntilAnAliveWithoutIt) {
+  options_.on_warning = [this](const std::string& warning) { events_.Put(warning); };
+  Start();
+  Send(Greet());
+  ExpectSilence();
+  Send("alive { unowned { partition: 1 duration { seconds: 1 } } }");
+  Send("alive { }");
+  // Partition 1 would be reported by now.
+  EXPECT_FALSE(member_->AwaitEnd(std::chrono::milliseconds(5500)));
+  Send("alive { unowned { partition: 2 duration { seconds: 600 } reason: 'the disk is full' } }");
+  EXPECT_THAT(events_.Take(), testing::ContainsRegex("blocked on orders:2 for 6.. s: the "
+                                                     "partition stays unowned: the disk is full$"));
+}
+
 }  // namespace
 }  // namespace quorum::client

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <functional>
 #include <memory>
+#include <string>
 #include <thread>
 
 #include "client/admin.h"
@@ -73,7 +74,35 @@ TEST_F(ProducerTest, Callback_MayAppendWhileTheClientEnds) {
   }
 }
 
-TEST_F(ProducerTest, EndOfTheProducer_DecidesEverything) {
+TEST_F(ProducerTest, EndOfTheProducerOrOfItsClient_Flushes) {
+  Outcomes outcomes;
+  {
+    Producer producer(*client_);
+    for (int i = 0; i < 500; ++i) producer.Append(SpecOf("v"), outcomes.Next());
+  }
+  EXPECT_EQ(outcomes.Letters(), std::string(500, 'C'));
+  Producer producer(*client_);
+  for (int i = 0; i < 500; ++i) producer.Append(SpecOf("v"), outcomes.Next());
+  client_.reset();
+  EXPECT_EQ(outcomes.Letters(), std::string(1000, 'C'));
+  EXPECT_EQ(log_.values().size(), 1000u);
+}
+
+TEST_F(ProducerTest, Close_RefusesLaterAppendsWithoutHarmingItsFlush) {
+  Producer producer(*client_, {"me"});
+  std::string letters;
+  // Each append starts the next one, so that one begins during the flush.
+  std::function<void(AppendOutcome)> next = [&](const AppendOutcome& outcome) {
+    letters += LetterOf(outcome);
+    if (letters.back() == 'C') producer.Append(SpecOf("v"), next);
+  };
+  producer.Append(SpecOf("v"), next);
+  producer.Close(Duration::max());
+  EXPECT_EQ(letters, std::string(log_.values().size(), 'C') + "R");
+  EXPECT_EQ(letters.front(), 'C');
+}
+
+TEST_F(ProducerTest, CloseWithoutTime_AbandonsEverything) {
   node_.append.Always(
       [](grpc::ServerContext* context, auto...) { return HangUntilCancelled(context); });
   Outcomes outcomes;
@@ -83,7 +112,7 @@ TEST_F(ProducerTest, EndOfTheProducer_DecidesEverything) {
   producer->Append(SpecOf("a"), outcomes.Next());
   ASSERT_TRUE(node_.append.Await(1));
   producer->Append(SpecOf("b"), outcomes.Next());
-  producer.reset();
+  producer->Close(Duration(0));
   EXPECT_EQ(outcomes.Letters(), "UR");
 }
 
@@ -99,6 +128,7 @@ TEST_F(ProducerTest, EndOfAProducerDuringInit_FencesNobody) {
     Producer producer(*client_, options);
     producer.Append(SpecOf("a"), outcomes.Next());
     while (retries < 3) std::this_thread::yield();
+    producer.Close(Duration(0));
   }
   const int then = retries;
   const size_t asked = node_.init_producer.requests().size();
@@ -108,16 +138,19 @@ TEST_F(ProducerTest, EndOfAProducerDuringInit_FencesNobody) {
   EXPECT_LE(node_.init_producer.requests().size(), asked + 1) << "one may have been on its way";
 }
 
-TEST_F(ProducerTest, EndOfTheClient_DecidesEverything) {
+TEST_F(ProducerTest, EndOfTheClientInAnOutage_DecidesEverythingByItsDeadline) {
   node_.append.Always(
       [](grpc::ServerContext* context, auto...) { return HangUntilCancelled(context); });
   Outcomes outcomes;
   ProducerOptions options;
   options.outstanding_max = 1;
+  options.timeout = seconds(2);
   Producer producer(*client_, options);
   producer.Append(SpecOf("a"), outcomes.Next());
   ASSERT_TRUE(node_.append.Await(1));
-  producer.Append(SpecOf("b"), outcomes.Next());
+  AppendSpec second = SpecOf("b");
+  second.timeout = std::chrono::milliseconds(1);
+  producer.Append(second, outcomes.Next());
   client_.reset();
   EXPECT_EQ(outcomes.Letters(), "UR");
   EXPECT_EQ(LetterOf(producer.AppendAndWait(SpecOf("c"))), 'R');

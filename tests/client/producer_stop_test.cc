@@ -1,4 +1,5 @@
-// ProducerOptions::stop_at_failure: the log has the first appends, without a gap.
+// Named producers and ProducerOptions::stop_at_failure: the log has the first appends, without a
+// gap.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -8,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "client/get.h"
 #include "client/producer.h"
 #include "tests/client/producer_fixture.h"
 
@@ -29,7 +31,12 @@ TEST_P(ProducerStopTest, Refusal_KeepsAllLaterAppendsOutAndNoEarlierOne) {
   const size_t wrong = seed * 3;
   log_.FailAtRandom(seed, seed % 2 * 150'000);
   log_.RefuseValues("wrong");
-  Producer producer(*client_, Stopping());
+  ProducerOptions options = Stopping();
+  if (seed % 4 >= 2) {
+    options.name = "me";
+    options.stop_at_failure = false;
+  }
+  Producer producer(*client_, options);
   Outcomes outcomes;
   std::vector<std::string> before;
   for (size_t i = 0; i < 60; ++i) {
@@ -75,6 +82,30 @@ TEST_F(ProducerTest, StopAtFailure_DoesNotGoOnAfterAnUnknownOutcome) {
   EXPECT_EQ(LetterOf(producer.AppendAndWait(SpecOf("b"))), 'R');
   EXPECT_EQ(LetterOf(producer.AppendAndWait({{"orders", 1}, {RecordOf("other")}})), 'C');
   EXPECT_THAT(log_.values(), ::testing::ElementsAre("other"));
+}
+
+TEST_F(ProducerTest, NamedProducer_StopsOnlyThePartitionOfAFailedSend) {
+  Producer producer(*client_, {"me"});
+  Outcomes outcomes;
+  producer.Append(SpecOf("a"), outcomes.Next());
+  producer.Append({kOrders, {}}, outcomes.Next());
+  EXPECT_EQ(LetterOf(producer.AppendAndWait(SpecOf("position"))), 'R');
+  ASSERT_TRUE(producer.Flush(std::chrono::seconds(60)));
+  EXPECT_EQ(outcomes.Letters(), "CR");
+  EXPECT_EQ(LetterOf(producer.AppendAndWait({{"orders", 1}, {RecordOf("other")}})), 'C');
+  EXPECT_THAT(log_.values(), ::testing::ElementsAre("a", "other"));
+}
+
+TEST_F(ProducerTest, NamedProducer_GoesOnAfterABlockingRefusalOrAConflict) {
+  log_.RefuseValues("wrong");
+  Producer producer(*client_, {"me"});
+  EXPECT_EQ(LetterOf(producer.AppendAndWait(SpecOf("wrong"))), 'R');
+  EXPECT_EQ(LetterOf(producer.AppendAndWait({kOrders, {}})), 'R');
+  node_.append.Then(FailWith(AsRefused({google::rpc::ABORTED, "OFFSET_MISMATCH"})));
+  Outcomes outcomes;
+  producer.Append(CompareAndSet({kOrders, "k", {}, {}, Offset(0), {}}, "v"), outcomes.Next());
+  EXPECT_EQ(LetterOf(producer.AppendAndWait(SpecOf("a"))), 'C');
+  EXPECT_TRUE(IsConflict(outcomes.At(0)));
 }
 
 }  // namespace

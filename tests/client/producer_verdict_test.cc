@@ -81,7 +81,7 @@ TEST(ProducerVerdictTest, CommittedRecordAboveTheOffset_RefusesTheLostAttemptsTo
 
 TEST(ProducerVerdictTest, CommittedLaterEpoch_RefusesTheLostAttemptsToo) {
   Error error = Refusal(v1::ERROR_REASON_FENCED_LEADER_EPOCH, /*earlier_unproven=*/true);
-  EXPECT_EQ(JudgeFailure(error, FailedBatch()).fate, BatchFate::kUnknown) << "an older node";
+  EXPECT_EQ(JudgeFailure(error, FailedBatch()).fate, BatchFate::kUnknown) << "no end is named";
   error.metadata["log_end"] = "0";
   EXPECT_EQ(JudgeFailure(error, FailedBatch()).fate, BatchFate::kRefused);
 }

@@ -134,7 +134,7 @@ TEST(TailCursorTest, NextRequest_NamesTheEpochOfItsOffset) {
   (void)cursor.Accept(Progress(10, 10));
   EXPECT_EQ(cursor.NextRequest().last_epoch(), 5) << "the position has not moved";
   (void)cursor.Accept(Progress(11, 11));
-  EXPECT_FALSE(cursor.NextRequest().has_last_epoch()) << "an older node has moved it";
+  EXPECT_FALSE(cursor.NextRequest().has_last_epoch()) << "it has moved without an epoch";
 }
 
 TEST(TailCursorTest, EpochOfASnapshot_GoesWithItsTokenAndThenWithItsEnd) {
@@ -388,6 +388,15 @@ TEST(TailCursorTest, LaterStreams_NameTheTopicIdAndTheWatermarkOfTheFirst) {
   EXPECT_EQ(request.offset(), 3);
   EXPECT_EQ(request.min_offset(), 50);
   EXPECT_FALSE(request.linearizable());
+}
+
+TEST(TailCursorTest, LaterStreamsToTheWatermark_NeedNoLeader) {
+  TailSpec spec = SpecFrom(Offset(3));
+  spec.until_high_watermark = true;
+  TailCursor cursor(spec);
+  EXPECT_FALSE(cursor.NextRequest().has_min_offset()) << "it would allow a stale watermark";
+  cursor.Accept(Progress(50, 3));
+  EXPECT_EQ(cursor.NextRequest().min_offset(), 50);
 }
 
 v1::TailResponse RestoredReset() {

@@ -3,7 +3,10 @@
 #include <type_traits>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "client/cpp/calls/calls.h"
+#include "client/cpp/calls/deadline.h"
+#include "client/partitioner.h"
 #include "client/quorum_client.h"
 
 namespace quorum::client {
@@ -97,8 +100,7 @@ Result<v1::DescribeQuorumResponse> Diagnose(const std::shared_ptr<ClientCore>& c
   request.set_page_size(kQuorumPageSize);
   for (int pages = 0; pages < kPagesMax; ++pages) {
     auto page = Read<v1::DescribeQuorumResponse>(core, request, options, kDiagnosisTime);
-    // A node with an older program answers any page with the whole.
-    if (!page.ok() || !page.value().has_first_topic_index()) return page;
+    if (!page.ok()) return page;
     request.set_page_token(page.value().next_page_token());
     if (!AddQuorumPage(&page.value(), &whole)) {
       whole.Clear();
@@ -166,6 +168,23 @@ Result<std::vector<v1::VoterChangeResult>> ChangeVoters(const std::shared_ptr<Cl
   return results;
 }
 
+// The server refuses a topic with a partitioner by itself, and `force` would not help there.
+std::optional<Error> RefuseHidingKeys(const Topic& topic, uint32_t count) {
+  const auto policy = topic.config().find("cleanup.policy");
+  const bool has_keys = policy != topic.config().end() &&
+                        (policy->second == "compact" || policy->second == "snapshot");
+  if (!has_keys || count <= topic.partition_count() || topic.internal() ||
+      PartitionerOf(topic) != KeyPartitioner::kNone) {
+    return std::nullopt;
+  }
+  return NotSentError(
+      google::rpc::INVALID_ARGUMENT,
+      absl::StrCat("the topic has cleanup.policy=", policy->second,
+                   ", so added partitions would hide its keys; repartition a backup with quorumctl "
+                   "rewrite, or pass force if your programs choose partitions themselves, as "
+                   "consumer groups do"));
+}
+
 }  // namespace
 
 Admin::Admin(const QuorumClient& client) : core_(client.core()) {}
@@ -181,16 +200,7 @@ Result<Topic> Admin::CreateTopic(const TopicSpec& spec, CallOptions options) con
   request.set_after_epoch(spec.after_epoch.value());
   request.set_backup_digest(spec.backup_digest);
   request.set_allow_absent_nodes(spec.allow_absent_nodes);
-  auto result = Send<v1::CreateTopicResponse>(core_, request, std::move(options));
-  if (!result.ok()) return result.error();
-  const Topic& topic = result.value().topic();
-  if ((!spec.config.empty() && topic.config().empty()) ||
-      (!spec.origins.empty() && topic.origins().empty())) {
-    return ClientError(google::rpc::UNIMPLEMENTED,
-                       "a node of an older version created the topic empty and without its "
-                       "settings; delete the topic, and upgrade all nodes");
-  }
-  return std::move(*result.value().mutable_topic());
+  return Change(core_, request, std::move(options), &v1::CreateTopicResponse::topic);
 }
 
 Result<uint64_t> Admin::DeleteTopic(const std::string& name, std::optional<uint64_t> topic_id,
@@ -337,8 +347,17 @@ Result<Topic> Admin::AlterTopic(const std::string& name, const TopicConfig& conf
 }
 
 Result<Topic> Admin::IncreasePartitions(const std::string& name, uint32_t count,
-                                        std::optional<uint64_t> topic_id,
-                                        CallOptions options) const {
+                                        std::optional<uint64_t> topic_id, CallOptions options,
+                                        bool force) const {
+  if (!force) {
+    const MonoTime deadline = DeadlineAfter(core_->clock.Now(), options.timeout);
+    const Result<Topic> topic = DescribeTopic(name, options);
+    if (!topic.ok()) return topic.error();
+    if (auto refusal = RefuseHidingKeys(topic.value(), count)) return *refusal;
+    // The check says nothing about another topic of this name.
+    if (!topic_id.has_value()) topic_id = topic.value().topic_id();
+    options.timeout = deadline - core_->clock.Now();
+  }
   v1::AlterTopicRequest request;
   request.set_name(name);
   request.set_partitions(count);

@@ -21,8 +21,8 @@ namespace quorum::client {
 
 namespace {
 
-using Request = v1::UploadSnapshotRequest;
-using Response = v1::UploadSnapshotResponse;
+using UploadRequest = v1::UploadSnapshotRequest;
+using UploadResponse = v1::UploadSnapshotResponse;
 
 constexpr uint64_t kPieceBytes = PieceSize::kBytesMax;
 // So many answers may bring no progress. Each new leader gives one, because it begins at zero.
@@ -43,8 +43,8 @@ Result<Digest> DigestOfSource(const UploadSource& source) {
   return hash.Finish();
 }
 
-Request::Header HeaderOf(const UploadSpec& spec, const Digest& digest) {
-  Request::Header header;
+UploadRequest::Header HeaderOf(const UploadSpec& spec, const Digest& digest) {
+  UploadRequest::Header header;
   header.set_topic(spec.partition.topic);
   header.set_partition(spec.partition.index);
   header.set_end_offset(spec.end.value());
@@ -61,26 +61,27 @@ Request::Header HeaderOf(const UploadSpec& spec, const Digest& digest) {
   return header;
 }
 
-Result<Response> SendPiece(const QuorumClient& client, const UploadSpec& spec,
-                           const Request& request, CallOptions options) {
+Result<UploadResponse> SendPiece(const QuorumClient& client, const UploadSpec& spec,
+                                 const UploadRequest& request, CallOptions options) {
   if (request.header().position() + request.data().size() == spec.source.size) {
     options.timeout =
         std::min(options.timeout, kTimeMax) + std::chrono::seconds(spec.source.size / kPieceBytes);
   }
-  UnaryCall<Request, Response>::Steps steps;
-  steps.prepare = [](NodeStubs& node, grpc::ClientContext* context, const Request& piece,
+  UnaryCall<UploadRequest, UploadResponse>::Steps steps;
+  steps.prepare = [](NodeStubs& node, grpc::ClientContext* context, const UploadRequest& piece,
                      grpc::CompletionQueue* queue) {
     // gRPC keeps a pointer to the name.
     static const auto* const method = new std::string("/quorum.v1.LogService/UploadSnapshot");
-    return grpc::TemplatedGenericStub<Request, Response>(node.channel)
+    return grpc::TemplatedGenericStub<UploadRequest, UploadResponse>(node.channel)
         .PrepareUnaryCall(context, *method, piece, queue);
   };
-  steps.set_timeout = [](Request* piece, Duration timeout) {
+  steps.set_timeout = [](UploadRequest* piece, Duration timeout) {
     SetTimeout(piece->mutable_header(), timeout);
   };
   CallSettings settings{CallKind::kIdempotent, spec.partition, std::move(options)};
   settings.transfers = request.data().size() >= kTransferBytesMin;
-  return Call<Request, Response>(client.core(), std::move(settings), request, std::move(steps));
+  return Call<UploadRequest, UploadResponse>(client.core(), std::move(settings), request,
+                                             std::move(steps));
 }
 
 }  // namespace
@@ -95,28 +96,21 @@ Result<Digest> UploadSnapshot(const QuorumClient& client, const UploadSpec& spec
                               CallOptions options) {
   const Result<Digest> digest = DigestOfSource(spec.source);
   if (!digest.ok()) return digest;
-  Request request;
-  Request::Header& header = *request.mutable_header();
+  UploadRequest request;
+  UploadRequest::Header& header = *request.mutable_header();
   header = HeaderOf(spec, digest.value());
-  // An older leader ignores the epoch, so it gets no bytes before it has confirmed the check.
-  bool may_send = !header.has_last_epoch();
   const Clock& clock = client.core()->clock;
   PieceSize size;
-  for (int setbacks = 0; setbacks < kSetbacksMax; may_send = true) {
-    Result<std::string> piece =
-        may_send ? PieceAt(spec.source, header.position(), size.bytes()) : std::string();
+  for (int setbacks = 0; setbacks < kSetbacksMax;) {
+    Result<std::string> piece = PieceAt(spec.source, header.position(), size.bytes());
     if (!piece.ok()) return piece.error();
     request.set_data(std::move(piece.value()));
     const MonoTime began = clock.Now();
-    const Result<Response> result = SendPiece(client, spec, request, options);
+    const Result<UploadResponse> result = SendPiece(client, spec, request, options);
     if (!result.ok()) return result.error();
     size.Note(request.data().size(), clock.Now() - began);
-    const Response& answer = result.value();
+    const UploadResponse& answer = result.value();
     if (answer.adopted()) return digest;
-    if (answer.last_epoch() != header.last_epoch()) {
-      return ClientError(google::rpc::UNIMPLEMENTED,
-                         "the leader cannot check the last epoch of an upload; upgrade all nodes");
-    }
     if (answer.position() > spec.source.size) {
       return ClientError(google::rpc::INTERNAL, "malformed upload response: bad position");
     }

@@ -25,9 +25,6 @@ constexpr size_t kYoungRequestsMax = 2;
 constexpr Duration kYoungAge = std::chrono::milliseconds(10);
 // The node ends a stream that is idle for a second.
 constexpr Duration kIdleStreamMax = std::chrono::milliseconds(500);
-// A node without streams may be upgraded.
-constexpr Duration kProbeInterval = std::chrono::seconds(30);
-constexpr Duration kFailedProbeInterval = std::chrono::seconds(1);
 // A request takes no further batch above these limits, which are far below those of a node.
 constexpr size_t kRequestBytesMax = size_t{1} << 20;
 constexpr size_t kRequestBatchesMax = 2'000;
@@ -93,10 +90,6 @@ void Deliver(GatheredAppend* append, std::optional<Result<v1::AppendResponse>> r
 
 bool AppendGatherer::Add(const std::shared_ptr<GatheredAppend>& append) {
   if (closed_) return false;
-  if (!has_streams_) {
-    Probe();
-    return false;
-  }
   queue_.push_back(append);
   // The other partitions of this turn of the loop join the request.
   if (!flush_.has_value()) FlushAfter(Duration(0));
@@ -106,22 +99,9 @@ bool AppendGatherer::Add(const std::shared_ptr<GatheredAppend>& append) {
 void AppendGatherer::Close() {
   closed_ = true;
   if (flush_.has_value()) loop_.CancelTimer(*flush_);
-  if (probe_ != nullptr) std::exchange(probe_, nullptr)->Abandon();
   for (const auto& [number, busy] : std::exchange(busy_, {})) busy.stream->Abandon();
   for (const TimedStream& idle : std::exchange(idle_, {})) idle.stream->Abandon();
   queue_.clear();
-}
-
-// An empty stream asks, so that no batch is delayed or overtaken at an older node.
-void AppendGatherer::Probe() {
-  if (probe_ != nullptr || loop_.Now() < probe_after_) return;
-  probe_ = AppendStream::Open(loop_, node_);
-  probe_->Probe(timeout_, [self = shared_from_this()](grpc::StatusCode code) {
-    const bool older = code == grpc::StatusCode::UNIMPLEMENTED;
-    self->has_streams_ = code == grpc::StatusCode::OK;
-    self->probe_after_ = self->loop_.Now() + (older ? kProbeInterval : kFailedProbeInterval);
-    self->probe_.reset();
-  });
 }
 
 void AppendGatherer::FlushAfter(Duration delay) {
@@ -229,8 +209,6 @@ void AppendGatherer::OnAnswer(uint64_t number, const Appends& appends,
 void AppendGatherer::OnFailure(const Appends& appends, const Error& error) {
   // The other streams have probably ended for the same reason.
   for (const TimedStream& idle : std::exchange(idle_, {})) idle.stream->Abandon();
-  const bool older = error.code == google::rpc::UNIMPLEMENTED;
-  if (older) has_streams_ = false;
   const bool refused = ProvesRefusal(error);
   // The node has ended the stream, and would take the request on a new one.
   const bool stream_ended = refused && error.reason == v1::ERROR_REASON_THROTTLED &&
@@ -239,10 +217,10 @@ void AppendGatherer::OnFailure(const Appends& appends, const Error& error) {
   const bool invalid = refused && error.reason == v1::ERROR_REASON_INVALID_REQUEST;
   Appends again;
   for (const std::shared_ptr<GatheredAppend>& append : appends) {
-    if (older || refused) append->sent = false;
+    if (refused) append->sent = false;
     if (stream_ended && !std::exchange(append->requeued, true)) {
       again.push_back(append);
-    } else if (older || stream_ended || invalid) {
+    } else if (stream_ended || invalid) {
       Deliver(append.get(), std::nullopt);
     } else {
       Deliver(append.get(), error);

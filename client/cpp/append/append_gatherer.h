@@ -44,7 +44,7 @@ class AppendGatherer : public std::enable_shared_from_this<AppendGatherer> {
   AppendGatherer(EventLoop& loop, NodeStubs& node, Duration timeout)
       : loop_(loop), node_(node), timeout_(timeout) {}
 
-  // Returns false if the node is not known to support AppendStream, and then probes for support.
+  // Returns false after Close.
   bool Add(const std::shared_ptr<GatheredAppend>& append);
   // Ends all streams. No `done` runs afterwards.
   void Close();
@@ -56,7 +56,6 @@ class AppendGatherer : public std::enable_shared_from_this<AppendGatherer> {
     MonoTime since;
   };
 
-  void Probe();
   void FlushAfter(Duration delay);
   void Flush();
   // Takes the appends of the next request from the queue, at most one of each partition.
@@ -70,10 +69,7 @@ class AppendGatherer : public std::enable_shared_from_this<AppendGatherer> {
   EventLoop& loop_;
   NodeStubs& node_;
   const Duration timeout_;
-  bool has_streams_ = false;
   bool closed_ = false;
-  MonoTime probe_after_ = MonoTime::min();
-  std::shared_ptr<AppendStream> probe_;
   // Bounded by the producer's limit of in-flight batches per partition.
   std::deque<std::shared_ptr<GatheredAppend>> queue_;
   std::optional<EventLoop::TimerId> flush_;

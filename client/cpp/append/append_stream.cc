@@ -63,7 +63,10 @@ std::shared_ptr<AppendStream> AppendStream::Open(EventLoop& loop, NodeStubs& nod
 // read that begins by itself.
 void AppendStream::Send(const std::string& request, Duration timeout, Done done) {
   done_ = std::move(done);
-  SetTimer(timeout);
+  timer_ = loop_.RunAfter(timeout, [self = shared_from_this()] {
+    self->timed_out_ = true;
+    self->context_.TryCancel();
+  });
   request_ = BufferOf(request);
   std::array<grpc_op, 2> batch{};
   batch[0].op = GRPC_OP_SEND_MESSAGE;
@@ -76,29 +79,11 @@ void AppendStream::Send(const std::string& request, Duration timeout, Done done)
            GRPC_CALL_OK);
 }
 
-void AppendStream::Probe(Duration timeout, std::function<void(grpc::StatusCode)> done) {
-  SetTimer(timeout);
-  // The C++ API would use the operation of StartCall for this, which is still running.
-  grpc_op close{};
-  close.op = GRPC_OP_SEND_CLOSE_FROM_CLIENT;
-  grpc::internal::CompletionQueueTag* const tag =
-      new CoreTag(EventLoop::Tag([self = shared_from_this()](bool) {}));
-  CHECK_EQ(grpc_call_start_batch(context_.c_call(), &close, 1, tag, nullptr), GRPC_CALL_OK);
-  AwaitStatus([this, done = std::move(done)] { done(status_.error_code()); });
-}
-
 void AppendStream::Abandon() {
   abandoned_ = true;
   loop_.CancelTimer(timer_);
   context_.TryCancel();
   done_ = nullptr;
-}
-
-void AppendStream::SetTimer(Duration timeout) {
-  timer_ = loop_.RunAfter(timeout, [self = shared_from_this()] {
-    self->timed_out_ = true;
-    self->context_.TryCancel();
-  });
 }
 
 void AppendStream::OnAnswer(bool ok) {
@@ -107,21 +92,14 @@ void AppendStream::OnAnswer(bool ok) {
   const Buffer answer(std::exchange(answer_, nullptr), &grpc_byte_buffer_destroy);
   if (abandoned_) return;
   if (ok && answer != nullptr && !timed_out_) return Complete(ResponseIn(answer.get()));
-  AwaitStatus([this] {
-    if (timed_out_)
-      return Complete(ClientError(google::rpc::DEADLINE_EXCEEDED, "Deadline Exceeded"));
-    if (status_.ok())
-      return Complete(ClientError(google::rpc::UNAVAILABLE, "the stream has ended"));
-    Complete(
-        ErrorFromStatus(status_.error_code(), status_.error_message(), status_.error_details()));
-  });
+  call_->Finish(&status_, EventLoop::Tag([self = shared_from_this()](bool) { self->OnStatus(); }));
 }
 
-void AppendStream::AwaitStatus(std::function<void()> then) {
-  call_->Finish(&status_, EventLoop::Tag([self = shared_from_this(), then = std::move(then)](bool) {
-    self->loop_.CancelTimer(self->timer_);
-    if (!self->abandoned_) then();
-  }));
+void AppendStream::OnStatus() {
+  if (abandoned_) return;
+  if (timed_out_) return Complete(ClientError(google::rpc::DEADLINE_EXCEEDED, "Deadline Exceeded"));
+  if (status_.ok()) return Complete(ClientError(google::rpc::UNAVAILABLE, "the stream has ended"));
+  Complete(ErrorFromStatus(status_.error_code(), status_.error_message(), status_.error_details()));
 }
 
 void AppendStream::Complete(Result<v1::AppendBatchResponse> result) {

@@ -30,15 +30,12 @@ class AppendStream : public std::enable_shared_from_this<AppendStream> {
 
   // Sends an encoded AppendBatchRequest. `done` runs once, later, unless Abandon comes first.
   void Send(const std::string& request, Duration timeout, Done done);
-  // Closes an unused stream to test for support: `done` gets UNIMPLEMENTED from an older node.
-  void Probe(Duration timeout, std::function<void(grpc::StatusCode)> done);
   // Cancels the stream. It starts no further gRPC operation, so the event loop may shut down.
   void Abandon();
 
  private:
-  void SetTimer(Duration timeout);
   void OnAnswer(bool ok);
-  void AwaitStatus(std::function<void()> then);
+  void OnStatus();
   void Complete(Result<v1::AppendBatchResponse> result);
 
   EventLoop& loop_;

@@ -1,5 +1,6 @@
 #include "client/producer.h"
 
+#include <atomic>
 #include <map>
 #include <utility>
 
@@ -32,7 +33,7 @@ size_t MemoryOf(const AppendSpec& spec, size_t wire_bytes) {
 }  // namespace
 
 // ProducerCore: the state that a producer shares with its calls, which may outlive it. Except
-// `budget` and the constants, everything belongs to the loop's thread.
+// `budget`, `flushing` and the constants, everything belongs to the loop's thread.
 class ProducerCore : public Closable {
  public:
   ProducerCore(std::shared_ptr<ClientCore> client_core, ProducerOptions producer_options)
@@ -54,6 +55,14 @@ class ProducerCore : public Closable {
     LaneOf(partition).Adopt(identity);
   }
 
+  void BeginFlush() override { flushing = true; }
+
+  // The wait ends, because each append has its outcome at its deadline at the latest.
+  void AwaitFlush() override {
+    while (!budget->AwaitDecided(kTimeMax, client->clock)) {
+    }
+  }
+
   void Close() override {
     closed_ = true;
     for (const auto& [partition, lane] : lanes_) lane->Close();
@@ -66,12 +75,77 @@ class ProducerCore : public Closable {
   const std::optional<Error> bad_option =
       client->bad_option.has_value() ? client->bad_option : CheckOptions(options);
   const std::shared_ptr<ProducerBudget> budget;
+  // True once the producer refuses new appends.
+  std::atomic<bool> flushing{false};
 
  private:
   std::map<PartitionName, std::shared_ptr<ProducerLane>> lanes_;
   const std::shared_ptr<Gatherers> gatherers_ = std::make_shared<Gatherers>();
   bool closed_ = false;
 };
+
+namespace {
+
+void RefuseAsClosed(const ProducerCore& core, const PendingAppend& append) {
+  append.done(Refused{NotSentError("the producer or its client is closed")});
+  core.budget->End(append.ticket);
+}
+
+// See PendingAppend::stops_at_failure.
+void Submit(const std::shared_ptr<ProducerCore>& core, AppendSpec spec, bool stops_at_failure,
+            Producer::Done done) {
+  if (core->bad_option.has_value()) return done(Refused{*core->bad_option});
+  ClientCore& client = *core->client;
+  const auto refuse = [&](google::rpc::Code code, const char* why) {
+    if (stops_at_failure) {
+      // The ticket only marks the place of this append among the others.
+      const int64_t ticket = core->budget->Begin();
+      core->budget->End(ticket);
+      client.loop.Post([core, partition = spec.partition, ticket] {
+        core->LaneOf(partition).NoteFailure(ticket);
+      });
+    }
+    done(Refused{NotSentError(code, why)});
+  };
+  if (spec.records.empty()) {
+    return refuse(google::rpc::INVALID_ARGUMENT, "an append needs at least one record");
+  }
+  // gRPC would fail such a message too, but its error would not prove that nothing was sent.
+  const size_t wire_bytes = WireBytes(spec);
+  if (wire_bytes > kAppendBytesMax) {
+    return refuse(google::rpc::INVALID_ARGUMENT, "the append exceeds the 16 MiB request limit");
+  }
+  const Duration timeout = spec.timeout.value_or(core->options.timeout);
+  auto append = std::make_shared<PendingAppend>();
+  append->deadline = DeadlineAfter(client.loop.Now(), timeout);
+  append->bytes = wire_bytes;
+  append->record_count = spec.records.size();
+  // A request has one condition and one epoch for all its records.
+  append->alone = spec.expected_offset.has_value() || spec.leader_epoch.has_value() ||
+                  spec.same_keys || spec.topic_id.has_value();
+  const size_t memory = MemoryOf(spec, wire_bytes);
+  const bool taken =
+      core->budget->Take(memory, client.loop.OnLoopThread() ? Duration(0) : timeout, client.clock);
+  if (!taken) {
+    return refuse(google::rpc::RESOURCE_EXHAUSTED,
+                  "the producer's buffer is full (ProducerOptions::buffer_bytes_max)");
+  }
+  // On the caller's thread, whose cache and allocator still have the records.
+  append->encoded = TakeEncodedRecords(wire_bytes, &spec);
+  append->spec = std::move(spec);
+  append->share.emplace(core->budget, memory);
+  append->done = std::move(done);
+  append->stops_at_failure = stops_at_failure;
+  append->ticket = core->budget->Begin();
+  // This refusal runs on the loop too, so that a callback that appends again does not recurse.
+  const bool posted = client.loop.Post([core, append, is_late = core->flushing.load()] {
+    if (is_late) return RefuseAsClosed(*core, *append);
+    core->LaneOf(append->spec.partition).Add(append);
+  });
+  if (!posted) RefuseAsClosed(*core, *append);
+}
+
+}  // namespace
 
 Producer::Producer(const QuorumClient& client, ProducerOptions options)
     : core_(std::make_shared<ProducerCore>(client.core(), std::move(options))) {
@@ -83,14 +157,16 @@ Producer::Producer(const QuorumClient& client, ProducerOptions options)
 Producer::~Producer() {
   EventLoop& loop = core_->client->loop;
   CHECK(!loop.OnLoopThread()) << "a producer cannot be destroyed in a callback";
-  loop.Post([core = core_] {
-    core->Close();
-    core->client->closables.erase(core);
-  });
-  // Every append has an outcome before the producer is gone, because its callback may use objects
-  // that the caller destroys next.
-  while (!core_->budget->AwaitDecided(std::chrono::hours(1), core_->client->clock)) {
-  }
+  Close(kTimeMax);
+  loop.Post([core = core_] { core->client->closables.erase(core); });
+}
+
+void Producer::Close(Duration time_max) {
+  core_->BeginFlush();
+  Flush(time_max);
+  core_->client->loop.Post([core = core_] { core->Close(); });
+  // The callbacks may use objects that the caller destroys next.
+  core_->AwaitFlush();
 }
 
 Result<ProducerIdentity> Producer::Init(const PartitionName& partition) {
@@ -116,59 +192,15 @@ void Producer::Drop(const PartitionName& partition) {
 }
 
 void Producer::Append(AppendSpec spec, Done done) {
-  if (core_->bad_option.has_value()) return done(Refused{*core_->bad_option});
-  ClientCore& client = *core_->client;
-  const auto refuse = [&](google::rpc::Code code, const char* why) {
-    if (core_->options.stop_at_failure) {
-      // The ticket only marks the place of this append among the others.
-      const int64_t ticket = core_->budget->Begin();
-      core_->budget->End(ticket);
-      client.loop.Post([core = core_, partition = spec.partition, ticket] {
-        core->LaneOf(partition).NoteFailure(ticket);
-      });
-    }
-    done(Refused{NotSentError(code, why)});
-  };
-  if (spec.records.empty()) {
-    return refuse(google::rpc::INVALID_ARGUMENT, "an append needs at least one record");
-  }
-  // gRPC would fail such a message too, but its error would not prove that nothing was sent.
-  const size_t wire_bytes = WireBytes(spec);
-  if (wire_bytes > kAppendBytesMax) {
-    return refuse(google::rpc::INVALID_ARGUMENT, "the append exceeds the 16 MiB request limit");
-  }
-  const Duration timeout = spec.timeout.value_or(core_->options.timeout);
-  auto append = std::make_shared<PendingAppend>();
-  append->deadline = DeadlineAfter(client.loop.Now(), timeout);
-  append->bytes = wire_bytes;
-  append->record_count = spec.records.size();
-  // A request has one condition and one epoch for all its records.
-  append->alone = spec.expected_offset.has_value() || spec.leader_epoch.has_value() ||
-                  spec.same_keys || spec.topic_id.has_value();
-  const size_t memory = MemoryOf(spec, wire_bytes);
-  const bool taken =
-      core_->budget->Take(memory, client.loop.OnLoopThread() ? Duration(0) : timeout, client.clock);
-  if (!taken) {
-    return refuse(google::rpc::RESOURCE_EXHAUSTED,
-                  "the producer's buffer is full (ProducerOptions::buffer_bytes_max)");
-  }
-  // On the caller's thread, whose cache and allocator still have the records.
-  append->encoded = TakeEncodedRecords(wire_bytes, &spec);
-  append->spec = std::move(spec);
-  append->share.emplace(core_->budget, memory);
-  append->done = std::move(done);
-  append->ticket = core_->budget->Begin();
-  const bool posted = client.loop.Post(
-      [core = core_, append] { core->LaneOf(append->spec.partition).Add(append); });
-  if (posted) return;
-  append->done(Refused{NotSentError("the client is closed")});
-  core_->budget->End(append->ticket);
+  const ProducerOptions& options = core_->options;
+  Submit(core_, std::move(spec), options.stop_at_failure || !options.name.empty(), std::move(done));
 }
 
 AppendOutcome Producer::AppendAndWait(AppendSpec spec) {
   CHECK(!core_->client->loop.OnLoopThread()) << "a callback may not block";
   Waiter<AppendOutcome> waiter;
-  Append(std::move(spec), [&waiter](AppendOutcome outcome) { waiter.Give(std::move(outcome)); });
+  Submit(core_, std::move(spec), core_->options.stop_at_failure,
+         [&waiter](AppendOutcome outcome) { waiter.Give(std::move(outcome)); });
   return waiter.Take();
 }
 

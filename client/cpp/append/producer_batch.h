@@ -37,6 +37,8 @@ struct PendingAppend {
   size_t record_count = 0;
   // True if the append must not share a batch with others.
   bool alone = false;
+  // True if no later append to the partition may commit unless this one does.
+  bool stops_at_failure = false;
   bool decided = false;
 };
 using PendingAppendPointer = std::shared_ptr<PendingAppend>;

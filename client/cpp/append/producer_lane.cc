@@ -18,6 +18,7 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "client/cpp/calls/calls.h"
+#include "client/get.h"
 #include "service/base/check.h"
 
 namespace quorum::client {
@@ -79,7 +80,6 @@ void ProducerLane::Add(PendingAppendPointer append) {
   if (phase_ == Phase::kEnded) return Decide(append, Refused{*error_});
   const std::optional<uint64_t>& topic_id = append->spec.topic_id;
   if (topic_id.has_value() && identity_.topic_id.value_or(*topic_id) != *topic_id) {
-    NoteFailure(append->ticket);
     return Decide(append, Refused{OtherTopicError(partition_.topic)});
   }
   WatchDeadline(append->deadline);
@@ -101,7 +101,6 @@ void ProducerLane::Adopt(const ProducerIdentity& identity) {
 }
 
 void ProducerLane::NoteFailure(int64_t ticket) {
-  if (!options_.stop_at_failure) return;
   failed_ticket_ = std::min(failed_ticket_.value_or(ticket), ticket);
   SchedulePump();
 }
@@ -448,7 +447,11 @@ void ProducerLane::DecideAll(const ProducerBatchPointer& batch,
 void ProducerLane::Decide(const PendingAppendPointer& append, AppendOutcome outcome) {
   if (append->decided) return;
   append->decided = true;
-  if (!std::holds_alternative<Committed>(outcome)) NoteFailure(append->ticket);
+  if (append->stops_at_failure && !std::holds_alternative<Committed>(outcome)) {
+    // The caller of a compare-and-set expects conflicts, and decides again.
+    const bool is_expected = append->spec.same_keys && IsConflict(outcome);
+    if (options_.stop_at_failure || !is_expected) NoteFailure(append->ticket);
+  }
   const Producer::Done done = std::exchange(append->done, nullptr);
   done(std::move(outcome));
   // After the callback, because Flush and the producer's destructor wait for it too.

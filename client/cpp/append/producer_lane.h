@@ -60,8 +60,8 @@ class ProducerLane : public std::enable_shared_from_this<ProducerLane> {
   // Gives a new lane its identity, so that it asks for none.
   void Adopt(const ProducerIdentity& identity);
 
-  // Notes that the append with this ticket was not committed. With stop_at_failure, no append with
-  // a later ticket gets sequence numbers from now on. Those that have numbers need no care, because
+  // Notes that the append with this ticket has failed, and stops those behind it: no append with a
+  // later ticket gets sequence numbers from now on. Those that have numbers need no care, because
   // the log takes no batch behind a missing one.
   void NoteFailure(int64_t ticket);
 
@@ -149,7 +149,7 @@ class ProducerLane : public std::enable_shared_from_this<ProducerLane> {
   bool floating_ = false;
   // How often batches went back for another stamp since the last commit.
   int resent_ = 0;
-  // With stop_at_failure: the lowest ticket of an append that was not committed.
+  // The lowest ticket that NoteFailure has got.
   std::optional<int64_t> failed_ticket_;
   // True after Close: nothing may be sent any more.
   bool closed_ = false;

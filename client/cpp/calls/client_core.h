@@ -30,6 +30,11 @@ class Closable {
  public:
   virtual ~Closable() = default;
 
+  // These two precede Close, on the thread that ends the client. The first refuses new work, and
+  // the second waits until the earlier work is done.
+  virtual void BeginFlush() = 0;
+  virtual void AwaitFlush() = 0;
+
   // Starts nothing from now on, and ends what is running. Called on the loop's thread, perhaps
   // twice.
   virtual void Close() = 0;

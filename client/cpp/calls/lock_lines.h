@@ -5,12 +5,10 @@
 #pragma once
 
 #include <atomic>
-#include <chrono>
+#include <cstddef>
 #include <cstdint>
-#include <iterator>
 #include <list>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <tuple>
@@ -23,9 +21,6 @@ namespace quorum::client {
 
 class LockTurn;
 
-// The length of a round in which the client meets no other holder.
-inline constexpr Duration kLockRound = std::chrono::seconds(3);
-
 struct LockLine {
   Mutex mutex;
   CondVar moved;
@@ -33,9 +28,6 @@ struct LockLine {
   std::list<const LockTurn*> queue ABSL_GUARDED_BY(mutex);
   // The value of the key that the first waiter has seen last.
   std::string holder ABSL_GUARDED_BY(mutex);
-  MonoTime round_end ABSL_GUARDED_BY(mutex);
-  // The line outlives a release until then, so that a loop continues its round.
-  MonoTime kept_until ABSL_GUARDED_BY(mutex) = MonoTime::min();
 };
 
 class LockLines {
@@ -43,34 +35,30 @@ class LockLines {
   // The topic, the named partition and the key.
   using Name = std::tuple<std::string, std::optional<uint32_t>, std::string>;
 
-  std::shared_ptr<LockLine> Enter(const Name& name, MonoTime now) {
-    const auto is_over = [now](const std::shared_ptr<LockLine>& line) {
-      MutexLock lock(&line->mutex);
-      return line.use_count() == 1 && line->kept_until < now;
-    };
+  // The line lives until each Enter has had its Leave.
+  LockLine& Enter(const Name& name) {
     MutexLock lock(&mutex_);
-    if (swept_at_ + std::chrono::seconds(1) < now) {
-      swept_at_ = now;
-      for (auto next = lines_.begin(); next != lines_.end();) {
-        next = is_over(next->second) ? lines_.erase(next) : std::next(next);
-      }
-    }
-    std::shared_ptr<LockLine>& line = lines_[name];
-    if (line == nullptr || is_over(line)) {
-      line = std::make_shared<LockLine>();
-      MutexLock line_lock(&line->mutex);
-      line->round_end = now + kLockRound;
-    }
-    return line;
+    Shared& shared = lines_[name];
+    ++shared.calls;
+    return shared.line;
+  }
+
+  void Leave(const Name& name) {
+    MutexLock lock(&mutex_);
+    if (--lines_.at(name).calls == 0) lines_.erase(name);
   }
 
   // Until then the client acquires without `turn`, because AwaitTurn has failed.
   std::atomic<MonoTime> unqueued_until{MonoTime::min()};
 
  private:
+  struct Shared {
+    LockLine line;
+    size_t calls = 0;
+  };
+
   Mutex mutex_;
-  std::map<Name, std::shared_ptr<LockLine>> lines_ ABSL_GUARDED_BY(mutex_);
-  MonoTime swept_at_ ABSL_GUARDED_BY(mutex_);
+  std::map<Name, Shared> lines_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace quorum::client

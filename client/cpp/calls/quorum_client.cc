@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <chrono>
+#include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -55,6 +57,14 @@ std::shared_ptr<ClientCore> MakeCore(ClientOptions options) {
   return std::make_shared<ClientCore>(std::move(options), seed, std::move(bootstrap));
 }
 
+void FlushClosables(ClientCore& core) {
+  Waiter<std::set<std::shared_ptr<Closable>>> listed;
+  core.loop.Post([&listed, &core] { listed.Give(core.closables); });
+  const std::set<std::shared_ptr<Closable>> closables = listed.Take();
+  for (const std::shared_ptr<Closable>& closable : closables) closable->BeginFlush();
+  for (const std::shared_ptr<Closable>& closable : closables) closable->AwaitFlush();
+}
+
 }  // namespace
 
 void ClientCore::LeaveSilent(const std::string& address) {
@@ -71,6 +81,7 @@ QuorumClient::QuorumClient(ClientOptions options) : core_(MakeCore(std::move(opt
 }
 
 QuorumClient::~QuorumClient() {
+  FlushClosables(*core_);
   Waiter<bool> drained;
   core_->loop.Post([&drained, core = core_.get()] {
     core->closing = true;

@@ -21,7 +21,7 @@ bool IsTransient(CallKind kind, v1::ErrorReason reason) {
     case v1::ERROR_REASON_STORAGE_FAILED:
     case v1::ERROR_REASON_WRONG_PORT:
     case v1::ERROR_REASON_MEMBER_EXPIRED:
-    // A node of 0.2.0 passes this on when it has forwarded the call to a stranger.
+    // The address leads to another cluster, but the next one may not.
     case v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID:
       return true;
     case v1::ERROR_REASON_COMMIT_UNKNOWN:

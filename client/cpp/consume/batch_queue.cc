@@ -4,6 +4,8 @@
 #include <utility>
 #include <variant>
 
+#include "absl/strings/str_cat.h"
+
 namespace quorum::client {
 namespace {
 
@@ -28,9 +30,10 @@ void BatchQueue::Accept(TailEvent event) {
   } else if (const auto* failed = std::get_if<TailFailure>(&event)) {
     failure_ = failed->error;
   } else if (const auto* reset = std::get_if<TailReset>(&event)) {
+    reset_offset_ = reset->offset;
     if (start_.has_value()) {
       failure_ = PositionRemovedError(reset->offset, reset->kind);
-    } else if (is_compacted_ && reset->snapshot) {
+    } else if (skips_snapshot_ && reset->snapshot) {
       snapshot_end_ = GroupPosition{topic_id_, reset->offset, std::nullopt};
     }
   }
@@ -38,9 +41,12 @@ void BatchQueue::Accept(TailEvent event) {
 
 void BatchQueue::AcceptRecords(TailRecords& event) {
   if (event.in_snapshot) {
-    failure_ = ClientError(google::rpc::FAILED_PRECONDITION,
-                           "the log begins with a snapshot whose records have no positions; "
-                           "restored records have them from quorumd 0.8.0 on");
+    // These records have no positions, so each failure or compaction would restart them all.
+    failure_ = ClientError(
+        google::rpc::OUT_OF_RANGE,
+        absl::StrCat(
+            "the group has no position, and a snapshot has replaced the records below offset ",
+            reset_offset_.value()));
     return;
   }
   if (!start_.has_value()) {

@@ -22,15 +22,17 @@ namespace quorum::client {
 class BatchQueue {
  public:
   // `start` is the stored position, if there is one. Records from `end` on are left out.
+  // Without a position, the first record of a snapshot is a failure, unless `skips_snapshot` is
+  // set.
   BatchQueue(const std::optional<GroupPosition>& start, std::optional<Offset> end,
-             bool is_compacted = false)
-      : end_(end), is_compacted_(is_compacted), start_(start) {}
+             bool skips_snapshot = false)
+      : end_(end), skips_snapshot_(skips_snapshot), start_(start) {}
 
   void Accept(TailEvent event);
   // Removes up to `records_max` records and about 1 MiB, but at least one record if there is any.
   std::vector<TailRecord> Take(size_t records_max);
 
-  // The end of the snapshot that a compacted input has begun with, if the queue has no start yet.
+  // With `skips_snapshot`: the end of the snapshot that the tail has begun with.
   // Until this call, the queue drops all events. The caller must then open a tail at that end.
   std::optional<GroupPosition> TakeSnapshotEnd() {
     return std::exchange(snapshot_end_, std::nullopt);
@@ -51,10 +53,12 @@ class BatchQueue {
   void AcceptProgress(const TailProgress& event);
 
   const std::optional<Offset> end_;
-  const bool is_compacted_;
+  const bool skips_snapshot_;
   std::optional<GroupPosition> start_;
   std::optional<uint64_t> topic_id_;
   std::optional<GroupPosition> snapshot_end_;
+  // The offset of the last reset.
+  Offset reset_offset_;
   // The caller bounds it with HasFullBatch.
   std::deque<TailRecord> records_;
   size_t bytes_ = 0;

@@ -20,8 +20,8 @@
 #include "client/cpp/calls/retry_policy.h"
 #include "client/cpp/calls/waiter.h"
 #include "client/cpp/consume/consumer_group.h"
+#include "client/cpp/consume/group_advice.h"
 #include "client/cpp/consume/partition_consumer.h"
-#include "client/cpp/consume/shell_words.h"
 #include "client/cpp/lead/member_waits.h"
 #include "client/cpp/lead/owned_shard.h"
 #include "client/quorum_client.h"
@@ -109,7 +109,8 @@ LeadOptions ConsumeRun::MemberOptions() const {
 
 std::optional<Error> ConsumeRun::LookAtTopics(Duration timeout) {
   const auto refuse = [this](const GroupFault& fault) {
-    return ClientError(google::rpc::INVALID_ARGUMENT, Prefixed(fault.why + "; " + fault.advice));
+    return ClientError(google::rpc::INVALID_ARGUMENT,
+                       Prefixed(WithAdvice(fault.why, fault.advice)));
   };
   const Result<Topic> input = admin_.DescribeTopic(call_.topic, CallOf(timeout));
   if (!input.ok()) return input.error();
@@ -120,11 +121,9 @@ std::optional<Error> ConsumeRun::LookAtTopics(Duration timeout) {
   if (!group.ok()) {
     Error error = group.error();
     if (error.reason != v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) return error;
-    const std::string flags =
-        absl::StrCat("--partitions=", input.value().partition_count(),
-                     " --config=cleanup.policy=compact --config=segment.bytes=1MiB");
-    error.message = Prefixed("the group's topic does not exist; create it: " +
-                             QuorumctlCommand("topic create", {call_.group}, flags));
+    error.message =
+        Prefixed(WithAdvice("the group's topic does not exist",
+                            AdviceToCreate(call_.group, input.value().partition_count())));
     return error;
   }
   keeps_standbys_ = SettingOf(group.value(), "lead.standbys") == "1";

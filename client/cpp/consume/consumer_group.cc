@@ -4,12 +4,11 @@
 #include <google/protobuf/util/json_util.h>
 
 #include <cmath>
-#include <cstddef>
 #include <limits>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "client/cpp/consume/shell_words.h"
+#include "client/cpp/consume/group_advice.h"
 #include "client/partitioner.h"
 
 namespace quorum::client {
@@ -19,7 +18,6 @@ using OptionalNumber = std::optional<uint64_t>;
 
 // From here on, a JSON number may have been rounded.
 constexpr double kExactNumberLimit = static_cast<double>(uint64_t{1} << 53);
-constexpr size_t kQuotedPositionBytesMax = 1024;
 
 // Protobuf's JSON has two names for a field, and takes an integer as a string or as a number.
 Result<OptionalNumber> PositionField(const google::protobuf::Struct& object,
@@ -85,7 +83,9 @@ Result<GroupPosition> GroupPosition::Parse(const std::string& value) {
   return position;
 }
 
-TopicConfig GroupConfig() { return {{"cleanup.policy", "compact"}, {"segment.bytes", "1048576"}}; }
+TopicConfig GroupConfig() {
+  return {{"cleanup.policy", "compact"}, {"lead.grace.ms", "300"}, {"segment.bytes", "1048576"}};
+}
 
 std::string SettingOf(const Topic& topic, const std::string& name) {
   const auto found = topic.config().find(name);
@@ -109,11 +109,11 @@ std::optional<GroupFault> FindInputFault(const Topic& input, const std::string& 
   const bool has_history =
       absl::SimpleAtoi(SettingOf(input, "history.ms"), &history_ms) && history_ms > 0;
   if (!IsCompacted(input) || has_history) return std::nullopt;
-  return GroupFault{input.name() +
-                        " has cleanup.policy=compact and no history.ms, so a compaction may remove "
-                        "a change before the group has read it",
-                    "set history.ms with quorumctl topic alter, or follow its keys with " +
-                        QuorumctlCommand("watch", {input.name()})};
+  return GroupFault{
+      input.name() +
+          " has cleanup.policy=compact and no history.ms, so a compaction may remove "
+          "a change before the group has read it",
+      "set history.ms with quorumctl topic alter, or follow its keys with quorumctl watch"};
 }
 
 std::optional<GroupFault> FindGroupFault(const Topic& group) {
@@ -133,9 +133,7 @@ std::optional<GroupFault> FindCoverageFault(const Topic& input, const Topic& gro
   return GroupFault{
       absl::StrCat(input.name(), " has ", input.partition_count(), " partitions, but the group ",
                    group.name(), " has only ", group.partition_count()),
-      "grow the group: " +
-          QuorumctlCommand("topic alter", {group.name()},
-                           absl::StrCat("--partitions=", input.partition_count(), " --force"))};
+      AdviceToGrow(group.name(), input.partition_count())};
 }
 
 std::optional<std::string> WhyGone(const Error& error) {
@@ -152,7 +150,7 @@ Error PositionRemovedError(Offset log_start, v1::SnapshotKind kind) {
       google::rpc::OUT_OF_RANGE,
       kind == v1::SNAPSHOT_KIND_RESTORED
           ? "the topic was restored, and the position lacks its topic id or lies below its first "
-            "record, or the node is older than 0.8.0"
+            "record"
           : absl::StrCat("the records below offset ", log_start.value(), " were removed"));
 }
 
@@ -173,18 +171,6 @@ std::optional<Error> JudgePosition(const GroupPosition& position, uint64_t topic
                        absl::StrCat("the log has only reached epoch ", epoch.value()));
   }
   return std::nullopt;
-}
-
-std::optional<std::string> PutPositionCommand(const PartitionName& place, const std::string& input,
-                                              const GroupPosition& position,
-                                              const std::optional<std::string>& stored) {
-  std::string condition = "--if-absent";
-  if (stored.has_value()) {
-    const bool has_nul = stored->find('\0') != std::string::npos;
-    if (stored->empty() || has_nul || stored->size() > kQuotedPositionBytesMax) return std::nullopt;
-    condition = "--if-value=" + ShellQuoted(*stored);
-  }
-  return QuorumctlCommand("put", {place.ToString(), input, position.ToJson()}, condition);
 }
 
 }  // namespace quorum::client

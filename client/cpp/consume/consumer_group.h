@@ -11,7 +11,6 @@
 
 #include "client/admin.h"
 #include "client/error.h"
-#include "client/partition_name.h"
 #include "service/base/ids.h"
 
 namespace quorum::client {
@@ -28,6 +27,7 @@ struct GroupPosition {
 };
 
 // The settings of a new group. Small segments keep the log short that each new owner replays.
+// Positions are fenced, so a crashed member needs only a short grace.
 TopicConfig GroupConfig();
 
 struct GroupFault {
@@ -57,12 +57,5 @@ Error PositionAheadError(Offset high_watermark);
 // `offsets` must have been listed after the position was read. Only a read finds removed records.
 std::optional<Error> JudgePosition(const GroupPosition& position, uint64_t topic_id,
                                    const PartitionOffsets& offsets);
-
-// The command that writes `position` into the group's partition `place`, unless the value there is
-// no longer `stored`. So it is safe to run late or twice. Empty if no command line can hold
-// `stored`.
-std::optional<std::string> PutPositionCommand(const PartitionName& place, const std::string& input,
-                                              const GroupPosition& position,
-                                              const std::optional<std::string>& stored);
 
 }  // namespace quorum::client

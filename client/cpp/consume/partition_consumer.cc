@@ -15,10 +15,9 @@
 #include "client/cpp/consume/batch_limit.h"
 #include "client/cpp/consume/batch_queue.h"
 #include "client/cpp/consume/consumer_group.h"
-#include "client/cpp/consume/position_advice.h"
+#include "client/cpp/consume/group_advice.h"
 #include "client/cpp/lead/member_waits.h"
 #include "client/cpp/lead/shard_feed.h"
-#include "client/read.h"
 #include "service/base/text/shown.h"
 
 namespace quorum::client {
@@ -62,7 +61,6 @@ class PartitionConsumer {
   Step Load(TailSpec* spec);
   // A tail from beyond the end would wait, and then skip the records up to its offset.
   Step CheckAgainstEnd(TailSpec* spec);
-  Error LossOr(const Error& ahead) const;
   Step Handle(std::vector<TailRecord> records);
   Step Store(const GroupPosition& position);
   // Does nothing if no position is noted. A lost shard refuses the store.
@@ -74,7 +72,6 @@ class PartitionConsumer {
   std::string Prefixed(const std::string& text) const {
     return absl::StrCat("consume ", input_.ToString(), " in group ", call_.group, ": ", text);
   }
-  PositionAdvice Advice() const;
 
   const ConsumeCall& call_;
   const ConsumePlan& plan_;
@@ -103,7 +100,8 @@ PartitionOutcome PartitionConsumer::Run() {
   spec.min_offset = end;
   if (Step ended = Load(&spec)) return *ended;
   ShardFeed feed(call_.client.core()->loop, call_.mux, shard_, spec);
-  BatchQueue queue(position_, end, call_.is_compacted.load());
+  const bool wants_all = std::holds_alternative<TailFromEarliest>(plan_.start);
+  BatchQueue queue(position_, end, /*skips_snapshot=*/call_.is_compacted && !wants_all);
   while (IsActive()) {
     Step ended;
     if (const std::optional<GroupPosition> behind = queue.TakeSnapshotEnd()) {
@@ -190,20 +188,7 @@ PartitionConsumer::Step PartitionConsumer::CheckAgainstEnd(TailSpec* spec) {
   topic_id_ = spec->topic_id = offsets_.topic_id();
   const std::optional<Error> error = JudgePosition(*position_, *topic_id_, offsets_.partitions(0));
   if (!error.has_value()) return std::nullopt;
-  return FailRead(error->reason == v1::ERROR_REASON_TOPIC_REPLACED ? *error : LossOr(*error));
-}
-
-// Only a node can tell whether a restore has lost the records below the position.
-Error PartitionConsumer::LossOr(const Error& ahead) const {
-  if (!position_->topic_id.has_value() || !position_->last_epoch.has_value()) return ahead;
-  ReadSpec spec{input_, position_->offset};
-  spec.max_records = 1;
-  spec.topic_id = position_->topic_id;
-  spec.last_epoch = position_->last_epoch;
-  spec.restored_offsets = true;
-  const Result<v1::ReadResponse> read = ReadLog(call_.client, spec, {kEndLookupMin, nullptr});
-  const bool is_lost = !read.ok() && read.error().reason == v1::ERROR_REASON_RECORDS_LOST;
-  return is_lost ? read.error() : ahead;
+  return FailRead(*error);
 }
 
 PartitionConsumer::Step PartitionConsumer::Handle(std::vector<TailRecord> records) {
@@ -220,7 +205,7 @@ PartitionConsumer::Step PartitionConsumer::Handle(std::vector<TailRecord> record
     store_at_ = std::min(store_at_, RoundUp(Now(), call_.options.store_interval));
     return std::nullopt;
   }
-  // Retries must advance to a bad record, and the advice names the stored bytes.
+  // Retries must advance to a bad record, and only the first unread record can be skipped.
   if (Step failed = StoreNoted()) return failed;
   if (batch.records().size() > 1) {
     return Fail(Kind::kPartitionFailed, *error,
@@ -232,7 +217,9 @@ PartitionConsumer::Step PartitionConsumer::Handle(std::vector<TailRecord> record
   // A stop or a loss may have caused the failure, and the record would then be sound.
   const bool blames_record = error->metadata.count(kNoSkipAdviceDetail) == 0 && !call_.stopping &&
                              shard_.state() != Shard::State::kLost;
-  if (blames_record) absl::StrAppend(&message, "; ", Advice().ToSkip(behind));
+  if (blames_record && topic_id_.has_value()) {
+    message = WithAdvice(message, AdviceToSkip(call_.group, input_, last.offset, *topic_id_));
+  }
   return Fail(Kind::kPartitionFailed, *error, message);
 }
 
@@ -262,6 +249,8 @@ PartitionOutcome PartitionConsumer::FailRead(const Error& error) const {
     return FailPosition(error,
                         absl::StrCat("the position ", position_->ToJson(), " is gone: ", *why));
   }
+  // The start of a new group has met a snapshot.
+  if (error.code == google::rpc::OUT_OF_RANGE) return FailPosition(error, error.message);
   bool concerns_topic = IsDenial(error) || error.code == google::rpc::UNIMPLEMENTED ||
                         error.reason == v1::ERROR_REASON_INCONSISTENT_CLUSTER_ID;
   // A node may not know a new partition yet.
@@ -274,16 +263,7 @@ PartitionOutcome PartitionConsumer::FailRead(const Error& error) const {
 
 PartitionOutcome PartitionConsumer::FailPosition(const Error& error,
                                                  const std::string& text) const {
-  const std::optional<GroupPosition> first =
-      FindFirstRetained(call_.client, input_, call_.is_compacted.load(), {kEndLookupMin, nullptr});
-  return Fail(Kind::kPartitionFailed, error,
-              absl::StrCat(text, "; ", Advice().ToGoOn(error, first)));
-}
-
-PositionAdvice PartitionConsumer::Advice() const {
-  PositionAdvice advice{shard_.grant().partition, call_.topic, std::nullopt};
-  if (const TableRow* row = shard_.Find(call_.topic)) advice.stored = row->value;
-  return advice;
+  return Fail(Kind::kPartitionFailed, error, WithAdvice(text, AdviceToRepair(call_.group, input_)));
 }
 
 PartitionOutcome PartitionConsumer::Fail(Kind kind, Error error, const std::string& text) const {

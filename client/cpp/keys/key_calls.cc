@@ -37,11 +37,8 @@ typename UnaryCall<Request, Response>::Steps StepsOfMethod(
 template <typename Response, typename Request>
 Result<Response> CallKeyMethod(const std::shared_ptr<ClientCore>& core, const char* method,
                                const CallSettings& settings, Request request) {
-  Result<Response> result =
-      Call<Request, Response>(core, settings, std::move(request),
-                              StepsOfMethod<Request, Response>(method, &SetTimeout<Request>));
-  if (!result.ok()) return OfKeyService(result.error());
-  return result;
+  return Call<Request, Response>(core, settings, std::move(request),
+                                 StepsOfMethod<Request, Response>(method, &SetTimeout<Request>));
 }
 
 // The error of a read that has kept a write from being sent.
@@ -152,15 +149,6 @@ void SetTtl(Duration ttl, v1::TxnRequest::Put* put) {
   put->mutable_ttl()->set_nanos(static_cast<int32_t>((ttl % std::chrono::seconds(1)).count()));
 }
 
-Error OfKeyService(Error error) {
-  if (error.code != google::rpc::UNIMPLEMENTED) return error;
-  error.origin = Error::Origin::kServer;
-  error.reason = v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW;
-  error.metadata["outcome"] = "refused";
-  error.message = "KeyService needs quorumd 0.5.0 or later on all nodes";
-  return error;
-}
-
 // The calls of one write share its timeout.
 struct KeyCalls::TimeLimit {
   const Clock& clock;
@@ -205,11 +193,7 @@ std::optional<Error> KeyCalls::List(
 std::optional<Error> KeyCalls::History(
     v1::HistoryRequest request, const CallOptions& options,
     const std::function<bool(const v1::HistoryResponse&)>& take) const {
-  auto error = ReadPages("/quorum.v1.HistoryService/History", std::move(request), options, take);
-  if (error.has_value() && error->code == google::rpc::UNIMPLEMENTED) {
-    error->message = "HistoryService needs quorumd 0.7.0 or later on all nodes";
-  }
-  return error;
+  return ReadPages("/quorum.v1.HistoryService/History", std::move(request), options, take);
 }
 
 Result<v1::TxnResponse> KeyCalls::Write(v1::TxnRequest request, Stamper stamper,
@@ -343,8 +327,7 @@ void KeyCalls::StartOnce(v1::TxnRequest request, const CallOptions& options,
   auto steps =
       StepsOfMethod<v1::TxnRequest, v1::TxnResponse>(kTxnMethod, &SetTimeout<v1::TxnRequest>);
   steps.done = [done = std::move(done)](Result<v1::TxnResponse> result) {
-    if (!result.ok()) return done(OfKeyService(result.error()));
-    if (result.value().entries().empty()) return done(EntriesAreMissing());
+    if (result.ok() && result.value().entries().empty()) return done(EntriesAreMissing());
     done(std::move(result));
   };
   CallSettings settings{CallKind::kChange, std::nullopt, options};

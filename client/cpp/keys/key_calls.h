@@ -26,12 +26,10 @@ namespace quorum::client {
 
 struct ClientCore;
 
-// A node of 0.5.0 chooses the field by the bytes.
+// An entry has its key and its value either as text or as bytes.
 const std::string& KeyOf(const v1::KeyEntry& entry);
 const std::string& ValueOf(const v1::KeyEntry& entry);
 void SetTtl(Duration ttl, v1::TxnRequest::Put* put);
-// The error, with a message that helps if the node lacks KeyService.
-Error OfKeyService(Error error);
 
 class KeyCalls {
  public:

@@ -54,7 +54,7 @@ class KeyStream::Flow : public DuplexFlow<v1::WatchRequest, v1::WatchResponse> {
     steps.on_message = [flow](v1::WatchResponse& message) { flow->OnMessage(message); };
     steps.on_finish = [flow](const Error* error) {
       flow->over_ = true;
-      flow->Give(OfKeyService(*error));
+      flow->Give(*error);
     };
     return steps;
   }

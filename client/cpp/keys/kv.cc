@@ -29,6 +29,7 @@ bool OnlyRenewsLeases(const KeyTxn& txn) {
 }  // namespace
 
 KeyCondition IfVersion(std::string version) {
+  if (version.empty()) return IfAbsent();
   return {KeyCondition::Kind::kVersion, std::move(version)};
 }
 

@@ -215,21 +215,17 @@ std::optional<Error> KeyLock::Acquire(const KV& kv, const std::string& key,
   if (const char* fault = FindLockOptionFault(options)) {
     return NotSentError(google::rpc::INVALID_ARGUMENT, fault);
   }
-  const auto turn =
-      std::make_shared<LockTurn>(kv, *calls_, key, options, Prng(std::random_device()()));
-  const auto lease = LockAcquisition(turn.get(), calls_, key, options).Run(options_.call.timeout);
+  LockTurn turn(kv, *calls_, key, options, Prng(std::random_device()()));
+  const auto lease = LockAcquisition(&turn, calls_, key, options).Run(options_.call.timeout);
   if (!lease.ok()) return lease.error();
   lease_ = lease.value();
   lease_->Start();
-  turn_ = turn;
-  turn_->NoteAcquired();
   return std::nullopt;
 }
 
 std::optional<Error> KeyLock::Release() {
   std::optional<Error> loss =
       std::exchange(lease_, nullptr)->Release(/*stamps=*/!options_.short_lived);
-  turn_.reset();
   if (loss.has_value()) loss->metadata["lock"] = "lost";
   return loss;
 }

@@ -128,7 +128,12 @@ KeyWatch& KeyWatch::operator=(KeyWatch&&) noexcept = default;
 KeyWatch::~KeyWatch() = default;
 
 bool KeyWatch::Next(Duration time_max) { return mirror_->Next(time_max); }
-const std::map<std::string, KeyEntry>& KeyWatch::rows() const { return mirror_->rows; }
+
+const std::map<std::string, KeyEntry>& KeyWatch::rows() const {
+  CHECK(!error().has_value()) << "a failed watch has no rows: " << error()->ToString();
+  return mirror_->rows;
+}
+
 const std::set<std::string>& KeyWatch::changed() const { return mirror_->changed; }
 const std::optional<Error>& KeyWatch::error() const { return mirror_->error; }
 

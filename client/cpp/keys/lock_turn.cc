@@ -5,7 +5,7 @@
 
 #include <algorithm>
 #include <future>
-#include <set>
+#include <memory>
 #include <utility>
 
 #include "client/cpp/calls/calls.h"
@@ -27,15 +27,6 @@ constexpr Duration kLockBackoffMax = std::chrono::seconds(1);
 // The others apply without the leader's queue. All waiters then see a deletion at the same moment.
 constexpr Duration kLockUnqueuedTime = std::chrono::minutes(1);
 constexpr Duration kLockJitter = std::chrono::milliseconds(10);
-// A round is cut short once the client has met another holder.
-constexpr Duration kLockRacedRound = std::chrono::milliseconds(400);
-// The library of 0.7.0 notices a gap of 120 ms, and leaves one of 150 ms.
-constexpr Duration kLockGap = std::chrono::milliseconds(135);
-// The last holder waits longer, so that a distant client comes first.
-constexpr Duration kLockOwnGap = std::chrono::milliseconds(250);
-// Other clients may leave no gap, so a rest also ends when it has reached both limits.
-constexpr Duration kLockRestMax = std::chrono::seconds(10);
-constexpr size_t kLockRestHoldersMax = 16;
 
 // An AwaitTurn is not late before its timeout, so its node is not probed until then.
 class AwaitTurnCall final : public UnaryCall<v1::AwaitTurnRequest, v1::AwaitTurnResponse> {
@@ -88,60 +79,27 @@ LockTurn::LockTurn(const KV& kv, const KeyCalls& calls, const std::string& key,
       lines_(calls.core()->lock_lines),
       give_up_at_(options.wait_max.has_value() ? DeadlineAfter(began_, *options.wait_max) : kNever),
       hurry_at_(give_up_at_ - kLockHurry),
-      line_(lines_.Enter({calls.topic(), calls.partition(), key}, began_)),
+      name_(calls.topic(), calls.partition(), key),
+      line_(lines_.Enter(name_)),
       prng_(prng) {}
 
 LockTurn::~LockTurn() {
-  LeaveLine();
-  if (!has_acquired_) return;
-  MutexLock lock(&line_->mutex);
-  line_->kept_until =
-      std::max(line_->kept_until, clock_.Now() + (has_raced_ ? kLockRound : kLockOwnGap));
+  {
+    MutexLock lock(&line_.mutex);
+    if (is_front_) line_.holder.clear();
+    line_.queue.remove(this);
+    line_.moved.NotifyAll();
+  }
+  lines_.Leave(name_);
 }
 
 bool LockTurn::StandBack() {
-  bool has_line = false;
   {
-    MutexLock lock(&line_->mutex);
-    has_line = !line_->queue.empty();
+    MutexLock lock(&line_.mutex);
+    if (line_.queue.empty()) return false;
   }
-  if ((has_line || IsRoundOver()) && ReachFront(hurry_at_) && IsRoundOver()) {
-    // A client that wins each race meets no conflict, so it must ask whether there is a queue.
-    // The wait is short, because an outage must still fail a call that has not seen the lock taken.
-    if (!IsUnqueued()) AwaitCall(std::min(clock_.Now() + kLockWaitMax, hurry_at_));
-    if (IsUnqueued()) Rest();
-    MutexLock lock(&line_->mutex);
-    line_->round_end = clock_.Now() + kLockRound;
-  }
-  return has_line || has_raced_;
-}
-
-bool LockTurn::IsRoundOver() const {
-  MutexLock lock(&line_->mutex);
-  return line_->round_end < clock_.Now();
-}
-
-void LockTurn::Rest() {
-  const MonoTime began = clock_.Now();
-  // The key counts as absent at first, so that a slow watch cannot delay a free lock.
-  MonoTime until = std::min(began + kLockOwnGap, hurry_at_);
-  std::set<std::string> holders;
-  KeyWatch watch = kv_.Watch(key_, {/*one_key=*/true});
-  // The next attempt tells whether an error matters.
-  while (MayWait(until) && !watch.error().has_value()) {
-    if (!watch.Next(std::clamp(until - clock_.Now(), Duration(0), kCancelLook))) continue;
-    if (holders.size() >= kLockRestHoldersMax && clock_.Now() >= began + kLockRestMax) return;
-    // The nodes may have a queue by now.
-    if (!IsUnqueued()) AwaitCall(std::min(clock_.Now() + kLockWaitMax, hurry_at_));
-    if (!IsUnqueued()) return;
-    if (!watch.rows().empty()) {
-      NoteHolder(*holders.insert(watch.rows().begin()->second.value).first);
-      has_raced_ = true;
-      until = hurry_at_;
-    } else if (has_raced_) {
-      until = std::min(clock_.Now() + kLockGap, hurry_at_);
-    }
-  }
+  ReachFront(hurry_at_);
+  return true;
 }
 
 v1::Turn LockTurn::BeginAttempt() {
@@ -152,7 +110,6 @@ v1::Turn LockTurn::BeginAttempt() {
 }
 
 bool LockTurn::AwaitChance(const Error& conflict) {
-  has_raced_ = has_raced_ || IsUnqueued();
   is_called_ = false;
   // One more attempt follows at `hurry_at_`, because the key may be free and promised to others.
   const MonoTime until = hurried_ ? give_up_at_ : hurry_at_;
@@ -161,47 +118,31 @@ bool LockTurn::AwaitChance(const Error& conflict) {
   if (has_chance && (hurried_ || turn_ == v1::TURN_UNSPECIFIED)) {
     has_chance = AwaitAbsence(until);
   } else if (has_chance) {
-    AwaitCall(hurry_at_);
+    AwaitCall();
   }
   return has_chance || !hurried_;
-}
-
-void LockTurn::NoteAcquired() {
-  has_acquired_ = true;
-  if (has_raced_) {
-    MutexLock lock(&line_->mutex);
-    line_->round_end = std::min(line_->round_end, clock_.Now() + kLockRacedRound);
-  }
-  LeaveLine();
 }
 
 bool LockTurn::ReachFront(MonoTime until) {
   while (!is_front_ && MayWait(until)) {
     std::string holder;
     {
-      MutexLock lock(&line_->mutex);
-      std::list<const LockTurn*>& queue = line_->queue;
+      MutexLock lock(&line_.mutex);
+      std::list<const LockTurn*>& queue = line_.queue;
       if (std::find(queue.begin(), queue.end(), this) == queue.end()) queue.push_back(this);
-      if (queue.front() != this) line_->moved.WaitFor(&line_->mutex, kCancelLook);
+      if (queue.front() != this) line_.moved.WaitFor(&line_.mutex, kCancelLook);
       is_front_ = queue.front() == this;
-      holder = line_->holder;
+      holder = line_.holder;
     }
     if (!holder.empty()) TellHolder(holder);
   }
   return is_front_ && MayWait(until);
 }
 
-void LockTurn::LeaveLine() {
-  MutexLock lock(&line_->mutex);
-  if (std::exchange(is_front_, false)) line_->holder.clear();
-  line_->queue.remove(this);
-  line_->moved.NotifyAll();
-}
-
-void LockTurn::AwaitCall(MonoTime until) {
+void LockTurn::AwaitCall() {
   std::optional<KeyWatch> watch;
   Duration backoff = kLockBackoffMin;
-  while (!is_called_ && MayWait(until)) {
+  while (!is_called_ && MayWait(hurry_at_)) {
     const std::optional<Result<bool>> answer = AskLeader(&watch);
     if (!answer.has_value()) return;
     if (answer->ok()) {
@@ -215,7 +156,7 @@ void LockTurn::AwaitCall(MonoTime until) {
       lines_.unqueued_until = clock_.Now() + kLockUnqueuedTime;
       return;
     }
-    PauseUntil(std::min(clock_.Now() + prng_.Between(backoff / 2, backoff), until));
+    PauseUntil(std::min(clock_.Now() + prng_.Between(backoff / 2, backoff), hurry_at_));
     backoff = std::min(2 * backoff, kLockBackoffMax);
   }
 }
@@ -269,15 +210,15 @@ bool LockTurn::AwaitAbsence(MonoTime until) {
 }
 
 bool LockTurn::HasListener() const {
-  MutexLock lock(&line_->mutex);
-  return std::any_of(line_->queue.begin(), line_->queue.end(),
+  MutexLock lock(&line_.mutex);
+  return std::any_of(line_.queue.begin(), line_.queue.end(),
                      [](const LockTurn* waiter) { return waiter->options_.on_wait != nullptr; });
 }
 
 void LockTurn::NoteHolder(const std::string& value) {
   TellHolder(value);
-  MutexLock lock(&line_->mutex);
-  if (is_front_ || line_->queue.empty()) line_->holder = value;
+  MutexLock lock(&line_.mutex);
+  if (is_front_ || line_.queue.empty()) line_.holder = value;
 }
 
 void LockTurn::TellHolder(const std::string& value) {

@@ -4,15 +4,10 @@
 // watches the key instead if the cluster has no queue for it, and in its last half second, in which
 // it takes a free lock out of turn. No rule here affects exclusion.
 //
-// Without a queue, the last holder would win each race. So a client uses a lock for a round, and
-// then rests until the key stays absent, which shows that the others have had their rounds too.
-//
-// Lifecycle: from before the first attempt until after the release. Thread: the caller's; it
-// blocks.
+// Lifecycle: from before the first attempt until after the last. Thread: the caller's; it blocks.
 
 #pragma once
 
-#include <memory>
 #include <optional>
 #include <string>
 
@@ -28,20 +23,20 @@ inline constexpr Duration kCancelLook = std::chrono::milliseconds(50);
 
 class LockTurn {
  public:
-  // `kv`, `key` and `options` must live until the lock is acquired, and `calls` to the end.
+  // The references must outlive the turn.
   LockTurn(const KV& kv, const KeyCalls& calls, const std::string& key, const LockOptions& options,
            Prng prng);
   ~LockTurn();
   LockTurn(const LockTurn&) = delete;
   LockTurn& operator=(const LockTurn&) = delete;
 
-  // Precedes the first attempt. Returns whether the call has waited for others.
+  // Precedes the first attempt. Returns whether the call has waited behind others of its
+  // client.
   bool StandBack();
   // The `turn` of an acquire that is sent now.
   v1::Turn BeginAttempt();
   // Follows a conflict. Returns false if the wait is over or cancelled.
   bool AwaitChance(const Error& conflict);
-  void NoteAcquired();
 
   // Ends early if the call is cancelled.
   void PauseUntil(MonoTime end) const;
@@ -54,12 +49,8 @@ class LockTurn {
   // These two return false if `until` comes first, or a cancellation.
   bool ReachFront(MonoTime until);
   bool AwaitAbsence(MonoTime until);
-  void LeaveLine();
-  bool IsRoundOver() const;
-  void Rest();
-  // Returns when the leader calls, when it has no queue, or when the call must hurry. It does not
-  // ask again after `until`.
-  void AwaitCall(MonoTime until);
+  // Returns when the leader calls, when it has no queue, or when the call must hurry.
+  void AwaitCall();
   // One AwaitTurn. Empty if the call must hurry or is cancelled first. `watch` serves on_wait.
   std::optional<Result<bool>> AskLeader(std::optional<KeyWatch>* watch);
   bool HasListener() const;
@@ -75,16 +66,14 @@ class LockTurn {
   const MonoTime began_ = clock_.Now();
   const MonoTime give_up_at_;
   const MonoTime hurry_at_;
-  const std::shared_ptr<LockLine> line_;
+  const LockLines::Name name_;
+  LockLine& line_;
   Prng prng_;
   // These two describe the last attempt.
   v1::Turn turn_ = v1::TURN_UNSPECIFIED;
   bool hurried_ = false;
   bool is_front_ = false;
   bool is_called_ = false;
-  // Whether the call has met a holder without the leader's queue.
-  bool has_raced_ = false;
-  bool has_acquired_ = false;
   std::string told_holder_;
 };
 

@@ -33,11 +33,6 @@ void Shard::AwaitEnd() {
   }
 }
 
-std::set<std::string> Shard::AwaitChanges(Duration time_max) {
-  AwaitEnd(time_max);
-  return {};
-}
-
 std::set<std::string> Shard::AwaitChanges() { return AwaitChanges(kTimeMax); }
 
 const TableRow* Shard::Find(const std::string& key) const {
@@ -53,12 +48,6 @@ AppendOutcome Shard::Delete(std::string key) {
   v1::Record tombstone;
   tombstone.set_key(std::move(key));
   return Append({std::move(tombstone)});
-}
-
-AppendOutcome Shard::CompareAndSet(std::string /*key*/, std::optional<std::string> /*old*/,
-                                   std::optional<std::string> /*value*/,
-                                   std::vector<v1::Record> /*also*/) {
-  return Refused{NotSentError(google::rpc::UNIMPLEMENTED, "this shard has no CompareAndSet")};
 }
 
 Member::Member(const QuorumClient& client, std::string topic, LeadOptions options, Work work)

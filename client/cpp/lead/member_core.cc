@@ -44,7 +44,7 @@ std::string MadeMemberId(uint64_t instance) {
 }
 
 // The server may be broken, so the result is in [1 ms, 1 year].
-Duration JoinedDuration(const google::protobuf::Duration& message) {
+Duration CoordinatorsDuration(const google::protobuf::Duration& message) {
   const std::chrono::seconds seconds(std::clamp<int64_t>(message.seconds(), 0, 365 * 86'400));
   return std::max<Duration>(seconds + Duration(message.nanos()), std::chrono::milliseconds(1));
 }
@@ -55,13 +55,6 @@ v1::Holding HoldingOf(const Grant& grant) {
   holding.set_token(grant.token.value());
   holding.set_leader_epoch(grant.leader_epoch.value());
   return holding;
-}
-
-v1::DescribeOwnersRequest OwnersRequestOf(const std::string& topic, const std::string& name) {
-  v1::DescribeOwnersRequest request;
-  request.set_topic(topic);
-  request.set_name(name);
-  return request;
 }
 
 void* RunFunctionThread(void* body) {
@@ -102,8 +95,7 @@ MemberCore::MemberCore(ClientCore& client, Producer& producer, std::shared_ptr<M
       options_(std::move(options)),
       work_(std::move(work)),
       instance_(RandomInstance()),
-      id_(options_.member.empty() ? MadeMemberId(instance_) : options_.member),
-      unowned_(client, OwnersRequestOf(topic_, options_.name), *waits_) {}
+      id_(options_.member.empty() ? MadeMemberId(instance_) : options_.member) {}
 
 void MemberCore::Start() {
   if (client_.bad_option.has_value()) return Stop(*client_.bad_option);
@@ -133,6 +125,7 @@ void MemberCore::OpenFlow() {
   const auto on_retry = [this](const RetryNotice& notice) {
     if (joined_ && flow_->has_abandoned()) no_forward_until_ = loop().Now() + timeout_ / 3;
     joined_ = false;
+    ForgetUnowned();
     last_failure_ = notice.error;
     waits_->Note(MemberWaits::Kind::kJoin, {topic_, 0},
                  "no coordinator answers: " + notice.error.ToString(), loop().Now());
@@ -149,6 +142,7 @@ void MemberCore::OnFlowEnd(const Error* error) {
   if (leaving_) return Stop(std::nullopt);
   flow_ = nullptr;
   joined_ = false;
+  ForgetUnowned();
   waits_->End(MemberWaits::Kind::kJoin, {topic_, 0}, loop().Now());
   lease_end_ = keep_tables_until_ = MonoTime::min();
   releases_.clear();
@@ -225,7 +219,7 @@ void MemberCore::OnMessage(const v1::LeadResponse& message) {
   if (message.has_joined()) OnJoined(message.joined());
   if (!joined_) return;
   if (message.has_standby()) OnStandby(message.standby());
-  if (message.has_alive()) OnAlive(message.alive().number());
+  if (message.has_alive()) OnAlive(message.alive());
   for (const auto& granted : message.grant().partitions()) OnGrant(granted);
   for (const auto& held : message.revoke().partitions()) EndGrant(held, Shard::State::kRevoked);
   for (const auto& held : message.lost().partitions()) EndGrant(held, Shard::State::kLost);
@@ -236,9 +230,8 @@ void MemberCore::OnJoined(const v1::LeadResponse::Joined& joined) {
   joined_ = true;
   no_forward_until_ = MonoTime::min();
   if (joined.has_topic_id()) topic_id_ = joined.topic_id();
-  partition_count_ = joined.partition_count();
-  timeout_ = JoinedDuration(joined.timeout());
-  heartbeat_interval_ = JoinedDuration(joined.heartbeat_interval());
+  timeout_ = CoordinatorsDuration(joined.timeout());
+  heartbeat_interval_ = CoordinatorsDuration(joined.heartbeat_interval());
   flow_->MarkHealthy();
   flow_->ExpectWithin(ResponseTimeout());
   if (options_.tables && !tables_.has_value()) {
@@ -296,8 +289,10 @@ void MemberCore::OnGrant(const v1::LeadResponse::Grant::Partition& granted) {
   Advance(partition);
 }
 
-void MemberCore::OnAlive(uint64_t number) {
-  const auto beat = heartbeats_.find(number);
+void MemberCore::OnAlive(const v1::LeadResponse::Alive& alive) {
+  ForgetUnowned();
+  if (alive.has_unowned()) NoteUnowned(alive.unowned());
+  const auto beat = heartbeats_.find(alive.number());
   if (beat == heartbeats_.end()) return;
   waits_->End(MemberWaits::Kind::kJoin, {topic_, 0}, loop().Now());
   const bool had_lease = loop().Now() < lease_end_.load();
@@ -313,6 +308,19 @@ void MemberCore::OnAlive(uint64_t number) {
   });
   flow_->ExpectWithin(ResponseTimeout(), heartbeat_interval_);
   if (!had_lease) AdvanceAll();
+}
+
+void MemberCore::NoteUnowned(const v1::LeadResponse::Unowned& unowned) {
+  unowned_ = PartitionName{topic_, unowned.partition()};
+  waits_->Note(MemberWaits::Kind::kGrant, *unowned_,
+               absl::StrCat("the partition stays unowned", unowned.reason().empty() ? "" : ": ",
+                            unowned.reason()),
+               loop().Now() - CoordinatorsDuration(unowned.duration()));
+}
+
+void MemberCore::ForgetUnowned() {
+  if (unowned_.has_value()) waits_->End(MemberWaits::Kind::kGrant, *unowned_, loop().Now());
+  unowned_.reset();
 }
 
 void MemberCore::EndGrant(const v1::Holding& holding, Shard::State state) {
@@ -453,13 +461,6 @@ void MemberCore::LookForLongWaits() {
   const Duration period =
       has_joined() ? std::min<Duration>(kLongWaitsLookMax, timeout_ / 4) : kLongWaitsLookMax;
   Set(&long_waits_, period, [this] { LookForLongWaits(); });
-  const auto is_owned = [](const auto& entry) { return entry.second.grant.has_value(); };
-  const auto owned = std::count_if(partitions_.begin(), partitions_.end(), is_owned);
-  if (joined_ && !leaving_ && owned < int64_t{partition_count_}) {
-    unowned_.Look();
-  } else {
-    unowned_.Pause();
-  }
   for (const std::string& wait : waits_->TakeWarnings(loop().Now(), timeout_)) {
     const std::string warning = absl::StrCat("member ", id_, " of ", topic_, ": ", wait);
     if (options_.on_warning) {
@@ -531,7 +532,7 @@ void MemberCore::Stop(std::optional<Error> error) {
   for (const auto& [partition, place] : partitions_) Lose(partition);
   if (tables_.has_value()) tables_->Stop();
   if (flow_ != nullptr) flow_->Stop();
-  unowned_.Pause();
+  ForgetUnowned();
   waits_->End(MemberWaits::Kind::kJoin, {topic_, 0}, loop().Now());
   // The caller may be a step of a flow, which goes on using this object.
   loop().Post([self = shared_from_this()] { self->EndIfIdle(); });

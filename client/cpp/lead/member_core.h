@@ -29,7 +29,6 @@
 #include "client/cpp/lead/member_waits.h"
 #include "client/cpp/lead/owned_shard.h"
 #include "client/cpp/lead/shard_tables.h"
-#include "client/cpp/lead/unowned_watch.h"
 #include "client/lead.h"
 #include "quorum/v1/lead.pb.h"
 #include "service/base/mutex.h"
@@ -82,7 +81,9 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   void OnStandby(const v1::LeadResponse::Standby& standby);
   void OnGrant(const v1::LeadResponse::Grant::Partition& granted);
   // Handles a heartbeat response, which extends the lease.
-  void OnAlive(uint64_t number);
+  void OnAlive(const v1::LeadResponse::Alive& alive);
+  void NoteUnowned(const v1::LeadResponse::Unowned& unowned);
+  void ForgetUnowned();
   // Ends the grant if it has the token of `holding`.
   void EndGrant(const v1::Holding& holding, Shard::State state);
   void Lose(uint32_t partition);
@@ -134,14 +135,14 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   std::map<const OwnedShard*, pthread_t> threads_;
   // The functions that have not returned. The thread of one that has waits for the shard's end.
   size_t working_ = 0;
-  UnownedWatch unowned_;
+  // The partition that the last `alive` of the current stream has named as unowned.
+  std::optional<PartitionName> unowned_;
   // Not sent yet.
   std::map<uint32_t, v1::Holding> releases_;
   v1::LeadRequest::Ready readies_;
 
   // From the last `joined`.
   std::optional<uint64_t> topic_id_;
-  uint32_t partition_count_ = 0;
   Duration timeout_ = Duration(0);
   Duration heartbeat_interval_ = Duration(0);
   // Unused tables are kept until then, because a new coordinator soon assigns mostly the same

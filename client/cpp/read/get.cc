@@ -55,12 +55,7 @@ Result<KeyState> GetKey(const QuorumClient& client, const GetSpec& spec,
   settings.may_transfer = true;
   const Result<v1::GetResponse> result = Call<v1::GetRequest, v1::GetResponse>(
       client.core(), std::move(settings), std::move(request), std::move(steps));
-  if (!result.ok()) {
-    Error error = result.error();
-    if (error.code == google::rpc::UNIMPLEMENTED)
-      error.message = "Get needs quorumd 0.4.0 or later on all nodes";
-    return error;
-  }
+  if (!result.ok()) return result.error();
   if (!result.value().has_next_offset()) {
     return ClientError(google::rpc::INTERNAL, "malformed get response: no position");
   }

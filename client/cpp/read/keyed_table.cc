@@ -39,6 +39,7 @@ KeyedTable::KeyedTable(const QuorumClient& client, PartitionName partition, Tabl
             std::move(saved)) {}
 
 Result<bool> KeyedTable::Poll(Duration time_max) {
+  if (final_error_.has_value()) return *final_error_;
   if (!std::exchange(reading_, true)) {
     TailSpec spec = fold_.Rest();
     spec.stale_ok = options_.stale_ok;
@@ -56,24 +57,27 @@ Result<bool> KeyedTable::Handle(TailEvent& next) {
   if (!result.ok()) {
     consumer_.Remove(partition_);
     reading_ = false;
+    const v1::ErrorReason reason = result.error().reason;
+    if (reason == v1::ERROR_REASON_RECORDS_LOST || reason == v1::ERROR_REASON_TOPIC_REPLACED) {
+      final_error_ = result.error();
+    }
   }
   return result;
 }
 
 Result<Offset> KeyedTable::WaitFor(Offset offset, Duration time_max) {
-  // The news of a loss may wait among the events. Other errors do not make the rows wrong.
+  // A final error may wait among the events. Other errors do not make the rows wrong.
   for (int taken = 0; reading_ && state().next_offset >= offset && taken < kWaitingEventsMax;
        ++taken) {
     std::optional<ConsumerEvent> next = consumer_.Next(Duration(0));
     if (!next.has_value()) break;
-    const Result<bool> handled = Handle(next->event);
-    if (!handled.ok() && handled.error().reason == v1::ERROR_REASON_RECORDS_LOST)
-      return handled.error();
+    (void)Handle(next->event);
   }
   return WaitFor(offset, Epoch(0), time_max);
 }
 
 Result<Offset> KeyedTable::WaitFor(Offset offset, Epoch epoch, Duration time_max) {
+  if (final_error_.has_value()) return *final_error_;
   const SystemClock clock;
   const MonoTime until = DeadlineAfter(clock.Now(), time_max);
   while (state().next_offset < offset || state().last_epoch.value_or(epoch) < epoch) {
@@ -92,6 +96,7 @@ Result<Offset> KeyedTable::WaitFor(Offset offset, Epoch epoch, Duration time_max
 }
 
 Result<Offset> KeyedTable::Sync(Duration time_max) {
+  if (final_error_.has_value()) return *final_error_;
   const SystemClock clock;
   const MonoTime until = DeadlineAfter(clock.Now(), time_max);
   const Result<TopicOffsets> listed = Admin(client_).ListOffsets(
@@ -106,7 +111,8 @@ Result<Offset> KeyedTable::Sync(Duration time_max) {
       WaitFor(Offset(end.latest_offset()), Epoch(end.leader_epoch()), until - clock.Now());
   // A restored log may be shorter too. WaitFor then returns without reading it.
   if (topic.has_topic_id() && state().topic_id.value_or(topic.topic_id()) != topic.topic_id()) {
-    return ReplacedError(partition_.topic);
+    final_error_ = ReplacedError(partition_.topic);
+    return *final_error_;
   }
   return reached;
 }

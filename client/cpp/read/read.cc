@@ -30,6 +30,7 @@ v1::ReadRequest RequestOf(const ReadSpec& spec) {
   if (spec.topic_id.has_value()) request.set_topic_id(*spec.topic_id);
   if (spec.max_bytes.has_value()) request.set_max_bytes(static_cast<int64_t>(*spec.max_bytes));
   request.set_linearizable(spec.linearizable);
+  request.set_stale_ok(spec.stale_ok);
   request.set_restored_offsets(spec.restored_offsets);
   return request;
 }

@@ -61,7 +61,8 @@ v1::TailRequest TailCursor::NextRequest() {
   request.set_restored_offsets(AsksForRestoredOffsets(spec_));
   if (topic_id_.has_value()) request.set_topic_id(*topic_id_);
   if (spec_.min_offset.has_value()) request.set_min_offset(spec_.min_offset->value());
-  if (spec_.linearizable && first_high_watermark_.has_value()) {
+  const bool asks_leader = spec_.linearizable || (spec_.until_high_watermark && !spec_.stale_ok);
+  if (asks_leader && first_high_watermark_.has_value()) {
     // A later stream needs no leader, because the first one has told how far its node must be.
     request.set_min_offset(std::max(request.min_offset(), first_high_watermark_->value()));
   } else {
@@ -255,13 +256,6 @@ std::optional<TailEvent> TailCursor::AcceptSnapshotEnd() {
 }
 
 std::optional<TailEvent> TailCursor::AcceptProgress(const v1::TailResponse::Progress& message) {
-  if (!message.has_topic_id() && (spec_.linearizable || spec_.min_offset.has_value())) {
-    failure_ = ClientError(google::rpc::UNIMPLEMENTED,
-                           "the node runs an older version, which ignores `linearizable` and "
-                           "`min_offset`; upgrade all nodes");
-    done_ = true;
-    return std::nullopt;
-  }
   if (!topic_id_.has_value() && message.has_topic_id()) topic_id_ = message.topic_id();
   TailProgress event;
   event.topic_id = topic_id_;
@@ -344,7 +338,7 @@ void TailDelivery::TellReplayed() {
 
 void TailDelivery::Finish(const Error* error) {
   ended = true;
-  Give(cursor.LastEvent(cursor.failure().has_value() ? &*cursor.failure() : error));
+  Give(cursor.LastEvent(error));
 }
 
 bool IsBehindAfter(const v1::TailResponse& message) {

@@ -94,8 +94,6 @@ class TailCursor {
 
   // Empty until the spec or a stream has told it.
   std::optional<uint64_t> topic_id() const { return topic_id_; }
-  // Set if the tail is done because its server cannot do what the spec asks for.
-  const std::optional<Error>& failure() const { return failure_; }
 
  private:
   // Applies `held_reset_` if the message belongs to the content or the end of its snapshot.
@@ -125,7 +123,6 @@ class TailCursor {
   std::optional<Offset> replay_end_;
   bool told_replayed_ = false;
   bool done_ = false;
-  std::optional<Error> failure_;
   std::optional<uint64_t> topic_id_;
   // The first high watermark that any stream has told.
   std::optional<Offset> first_high_watermark_;

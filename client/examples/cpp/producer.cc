@@ -38,7 +38,6 @@ int main(int argc, char** argv) {
   ClientOptions options;
   options.bootstrap = *bootstrap;
   QuorumClient client(options);
-  Producer producer(client);
 
   // The counters are atomic, because callbacks run on a thread of the client.
   std::atomic<int> committed{0};
@@ -54,6 +53,7 @@ int main(int argc, char** argv) {
                },
                outcome);
   };
+  Producer producer(client);
   // Append waits while too many events are outstanding, so the program needs only a limited amount
   // of memory.
   for (int event = 0; event < std::atoi(argv[3]); ++event) {

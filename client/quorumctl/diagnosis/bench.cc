@@ -151,6 +151,9 @@ class BenchLoad {
     for (char& byte : noise_) byte = static_cast<char>(prng_.Next());
   }
 
+  // A stopped run does not wait for its open appends.
+  ~BenchLoad() { producer_.Close(Duration::zero()); }
+
   BenchResult Run() {
     session_.ShowProgress("waiting for the leaders of " + topic_.name(), 0, 1);
     for (uint32_t index = 0; index < command_.partitions; ++index) {
@@ -251,7 +254,6 @@ class BenchLoad {
   size_t open_ ABSL_GUARDED_BY(mutex_) = 0;
   MonoTime last_commit_ ABSL_GUARDED_BY(mutex_);
   BenchResult result_ ABSL_GUARDED_BY(mutex_);
-  // Last, because its destructor runs the callbacks of the open appends.
   Producer producer_;
 };
 

@@ -300,8 +300,7 @@ ExitCode AppendAll(const AppendCommand& command, const Topic& topic, Session& se
     // The loop ends, because each append has its outcome at its deadline at the latest.
     while (!producer.Flush(kSignalCheckPeriod) && !signals.came()) {
     }
-    // The end of the producer decides the appends that are left.
-    producer.Flush(kTimeAfterSignal);
+    producer.Close(kTimeAfterSignal);
   }
   report.Finish();
   ExitCode code = report.code();

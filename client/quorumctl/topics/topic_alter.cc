@@ -139,8 +139,8 @@ struct TopicAlter : Command {
                              "programs choose partitions themselves");
       }
     }
-    const Result<Topic> after =
-        session.admin.IncreasePartitions(name, *partitions, topic.topic_id(), session.Call());
+    const Result<Topic> after = session.admin.IncreasePartitions(
+        name, *partitions, topic.topic_id(), session.Call(), /*force=*/true);
     if (!after.ok() && after.error().reason == v1::ERROR_REASON_NOT_ENOUGH_NODES) {
       return session.Report(
           what, after.error(), ExitCodeOf(CallKind::kChange, after.error()), look,

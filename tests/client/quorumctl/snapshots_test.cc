@@ -15,6 +15,7 @@
 #include "absl/strings/str_replace.h"
 #include "client/keyed_table.h"
 #include "client/quorum_client.h"
+#include "client/read.h"
 #include "client/upload.h"
 #include "gmock/gmock.h"
 #include "google/protobuf/text_format.h"
@@ -158,6 +159,7 @@ TEST_F(KeyedTableTest, Sync_NoticesARestoredLogThatIsShorterThanTheTable) {
   KeyedTable table = Saved();
   EXPECT_TRUE(table.Sync(kLong).ok());
   EXPECT_EQ(table.Sync(kLong).error().reason, v1::ERROR_REASON_TOPIC_REPLACED);
+  EXPECT_FALSE(table.WaitFor(Offset(64), kLong).ok());
 }
 
 TEST_F(KeyedTableTest, Sync_NoticesARecoveredLogThatIsShorterThanTheTable) {
@@ -195,6 +197,7 @@ TEST_F(KeyedTableTest, WaitFor_AnAppendBelowTheLostRecordsIsNotSatisfiedByThem) 
   const Result<Offset> waited = table.WaitFor(Offset(64), Epoch(9), kLong);
   ASSERT_FALSE(waited.ok());
   EXPECT_EQ(waited.error().reason, v1::ERROR_REASON_RECORDS_LOST);
+  EXPECT_FALSE(table.WaitFor(Offset(64), kLong).ok()) << "the rows stay wrong";
 }
 
 TEST_F(KeyedTableTest, WaitFor_WithoutAnEpochTellsALossThatTheStreamKnows) {
@@ -238,17 +241,23 @@ TEST_F(LibraryTest, Upload_ContinuesWhereTheLeaderSays) {
   EXPECT_THAT(sizes, ElementsAre(64 << 10, 3, 3, testing::Ge(64u << 10)));
 }
 
-TEST_F(LibraryTest, Upload_SendsNoBytesToALeaderThatIgnoresTheEpoch) {
+TEST_F(LibraryTest, Upload_NamesTheEpochOfItsState) {
   UploadSpec spec{{"orders", 0}, Offset(9), SourceOf("abc")};
   spec.last_epoch = Epoch(3);
-  node_.upload.Then(Says("position: 0"));
-  node_.upload.Then(Says("position: 0 last_epoch: 3"));
-  node_.upload.Then(Says("adopted: true last_epoch: 3"));
-  EXPECT_EQ(UploadSnapshot(client_, spec).error().code, google::rpc::UNIMPLEMENTED);
+  node_.upload.Then(Says("adopted: true"));
   EXPECT_TRUE(UploadSnapshot(client_, spec).ok());
-  std::vector<std::string> sent;
-  for (const auto& request : node_.upload.requests()) sent.push_back(request.data());
-  EXPECT_THAT(sent, ElementsAre("", "", "abc"));
+  EXPECT_EQ(node_.upload.requests().at(0).header().last_epoch(), 3);
+}
+
+TEST_F(LibraryTest, Read_IsStaleOnlyOnRequest) {
+  node_.read.Always(Says("next_offset: 0"));
+  ReadSpec spec{{"orders", 0}};
+  ASSERT_TRUE(ReadLog(client_, spec).ok());
+  spec.stale_ok = true;
+  ASSERT_TRUE(ReadLog(client_, spec).ok());
+  EXPECT_FALSE(node_.read.requests().at(0).stale_ok());
+  EXPECT_FALSE(node_.read.requests().at(0).has_min_offset());
+  EXPECT_TRUE(node_.read.requests().at(1).stale_ok());
 }
 
 TEST_F(LibraryTest, Upload_EndsIfTheAnswersLeadNowhere) {
@@ -265,15 +274,6 @@ TEST_F(QuorumctlTest, Tail_TellsAResetInJsonUnlessItBeginsThere) {
               HasSubstr("\"reset\":\"snapshot\""));
   EXPECT_THAT(Run({"tail", "orders:0", "--max=1", "-ojson"}).out,
               ::testing::Not(HasSubstr("reset")));
-}
-
-TEST_F(QuorumctlTest, OlderServer_DoesNotIgnoreOptionsSilently) {
-  node_.tail.Always(Sends({"progress { high_watermark: 0 next_offset: 0 }"}));
-  EXPECT_THAT(Run({"tail", "orders:0", "--until-end", "--linearizable"}).err,
-              HasSubstr("older version"));
-  node_.create_topic.Always(Says("topic { name: 't' }"));
-  EXPECT_THAT(Run({"topic", "create", "t", "--config=cleanup.policy=delete"}).err,
-              HasSubstr("older version"));
 }
 
 TEST_F(QuorumctlTest, Read_EndsAtTheWatermarkOfTheFirstAnswer) {

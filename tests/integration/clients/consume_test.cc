@@ -19,6 +19,7 @@
 #include "client/get.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
+#include "client/read.h"
 #include "service/base/system_clock.h"
 #include "tests/integration/harness/cluster.h"
 
@@ -61,6 +62,12 @@ class ConsumeCallTest : public testing::Test {
 
   int64_t StoredOffset() { return client::GroupPosition::Parse(Stored(0)).value().offset.value(); }
 
+  std::string SkipAdvice(int64_t offset) {
+    const uint64_t topic_id = client::Admin(*client_).DescribeTopic("orders").value().topic_id();
+    return absl::StrCat("; to skip the record, run: quorumctl seek --group=billing --skip=", offset,
+                        " --topic-id=", topic_id, " -- orders:0");
+  }
+
   // The handler fails on the values "bad" and "interrupted".
   Failure ConsumeOrders() {
     const auto handle = [this](const client::Batch& batch) -> Failure {
@@ -81,19 +88,55 @@ class ConsumeCallTest : public testing::Test {
 };
 
 TEST_F(ConsumeCallTest, UntilEnd_FinishesTheOtherPartitionsBesideABadRecord) {
-  Append(0, {"bad", "unread"});
+  const int64_t bad = Append(0, {"bad", "unread"});
   Append(1, std::vector<std::string>(30, "good"));
   const Failure failure = ConsumeOrders();
   ASSERT_TRUE(failure.has_value());
   EXPECT_EQ(handled_.load(), 30);
-  EXPECT_THAT(failure->message,
-              testing::HasSubstr("to skip the record, run: quorumctl put billing:0 orders '"));
-  EXPECT_THAT(failure->message, testing::EndsWith(" --if-value='" + Stored(0) + "'"));
+  EXPECT_THAT(failure->message, testing::EndsWith(SkipAdvice(bad)));
 }
 
 TEST_F(ConsumeCallTest, FailureThatIsNotTheRecords_SuggestsNoSkip) {
   Append(0, {"interrupted"});
   EXPECT_THAT(ConsumeOrders().value().message, testing::EndsWith(": declined"));
+}
+
+TEST_F(ConsumeCallTest, UnusablePosition_SuggestsTheRepair) {
+  for (const char* stored : {R"({"offset":"900"})", R"({"topicId":"1","offset":"0"})", "?"}) {
+    client::Producer(*client_).AppendAndWait(
+        {{"billing", 1}, {client::RecordOf("orders", stored)}});
+    EXPECT_THAT(ConsumeOrders().value().message,
+                testing::EndsWith("; run: quorumctl seek --group=billing --repair -- orders:1"));
+    EXPECT_EQ(Stored(1), stored);
+  }
+}
+
+TEST_F(ConsumeCallTest, NewGroupBehindASnapshotOfKeys_FailsUnlessItStartsAtATime) {
+  const client::Admin admin(*client_);
+  const client::TopicConfig config = {
+      {"cleanup.policy", "compact"}, {"segment.bytes", "4096"}, {"history.ms", "1000"}};
+  ASSERT_TRUE(admin.CreateTopic({"keys", 1, 1, config}).ok());
+  const MonoTime deadline = SystemClock().Now() + kWaitMax;
+  client::Producer producer(*client_);
+  do {
+    ASSERT_LT(SystemClock().Now(), deadline) << "the topic is not compacted";
+    producer.AppendAndWait({{"keys", 0}, {client::RecordOf("k", std::string(500, 'v'))}});
+  } while (!client::ReadLog(*client_, {{"keys", 0}, {}, {}, 1}).value().has_snapshot_begin());
+  const auto consume = [this] {
+    return client::Consume(*client_, "keys", "billing", options_, [this](const client::Batch&) {
+      ++handled_;
+      return Failure();
+    });
+  };
+  EXPECT_THAT(consume().value().message,
+              testing::EndsWith("; run: quorumctl seek --group=billing --repair -- keys:0"));
+  EXPECT_EQ(handled_.load(), 0);
+  EXPECT_FALSE(client::GetKey(*client_, {"billing", "keys", 0}).value().value.has_value());
+
+  // No compaction may overtake the group.
+  ASSERT_TRUE(admin.AlterTopic("keys", {{"history.ms", "3600000"}}).ok());
+  options_.start = client::TailFromTime{0};
+  EXPECT_FALSE(consume().has_value());
 }
 
 TEST_F(ConsumeCallTest, StoredBatch_ResetsTheBackoff) {
@@ -131,7 +174,7 @@ TEST_F(ConsumeCallTest, StoreInterval_StoresBeforeAFailureAndAtAStop) {
   options_.store_interval = std::chrono::hours(24 * 365 * 100);
   const Failure failure = ConsumeOrders();
   EXPECT_EQ(StoredOffset(), first + 2);
-  EXPECT_THAT(failure.value().message, testing::EndsWith(" --if-value='" + Stored(0) + "'"));
+  EXPECT_THAT(failure.value().message, testing::EndsWith(SkipAdvice(first + 2)));
 
   std::atomic<bool> is_handled{false};
   options_.until_end = false;
