@@ -1,6 +1,7 @@
 // `quorumctl lag`.
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
@@ -9,8 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "client/cpp/consume/consumer_group.h"
+#include "client/cpp/consume/group_advice.h"
 #include "client/quorumctl/cli/json.h"
-#include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/consume/group_calls.h"
 #include "client/quorumctl/consume/group_lag.h"
@@ -176,23 +177,21 @@ bool ShowLag::WarnOfProblems(const Session& session, const GroupLag& lag) const 
     return true;
   }
   bool has_problem = false;
-  for (size_t index = 0; index < lag.partitions.size(); ++index) {
+  for (uint32_t index = 0; index < lag.partitions.size(); ++index) {
     const PartitionLag& one = lag.partitions[index];
-    const std::string partition = absl::StrCat(lag.input.name(), ":", index);
+    const PartitionName partition{lag.input.name(), index};
     std::string problem;
     if (!one.is_covered) {
       problem = "is uncovered; " + FindCoverageFault(lag.input, lag.group)->advice;
     } else if (one.gone.has_value()) {
-      problem = absl::StrCat(
-          "is gone: ", one.Reason(),
-          "; run: ", Suggest("seek", {partition}, {"--group=" + lag.group.name(), "--repair"}));
+      problem = WithAdvice("is gone: " + one.Reason(), AdviceToRepair(lag.group.name(), partition));
     } else if (one.is_measured() && absl::Milliseconds(one.age_ms) > age_max) {
       problem = "has an unread record that is older than --max-age";
     } else {
       continue;
     }
     has_problem = true;
-    session.Warn(absl::StrCat(partition, in_group, " ", problem));
+    session.Warn(absl::StrCat(partition.ToString(), in_group, " ", problem));
   }
   return has_problem;
 }

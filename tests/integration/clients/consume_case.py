@@ -61,7 +61,7 @@ class ConsumeCase(QuorumctlCase):
 
     def advice(self):
         """The first command that consume has suggested for a position, or None."""
-        found = re.search(r"run: quorumctl (put .*)\n", self.said())
+        found = re.search(r"run: quorumctl (seek .*)\n", self.said())
         return found and found[1]
 
     def paste(self, advice, code=0):

@@ -285,9 +285,8 @@ class RestoredTest(ConsumeCase):
         # First the position lies above the end, and then among the new records.
         for appended in (numbers(1, 2), numbers(3, 30)):
             self.append(appended)
-            self.is_gone("RECORDS_LOST", "to continue at the restored end, run: quorumctl put")
-        self.store(json.dumps({"topicId": restored["topicId"],
-                               "offset": restored["endOffsets"][0]}))
+            self.is_gone("RECORDS_LOST", "--repair")
+        self.paste(self.advice())
         self.assertEqual(self.drain(), numbers(1, 30))
 
     def test_tail_and_read_start_at_an_offset_with_the_id(self):
