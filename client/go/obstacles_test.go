@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
@@ -100,6 +101,7 @@ func TestAMemberWarnsWhileItsCoordinatorNamesAnUnownedPartition(t *testing.T) {
 			l.say(fmt.Sprintf(`alive {unowned {partition: %d duration {seconds: %d} reason: "no room"}}`,
 				partition, 600*(2-partition)))
 			time.Sleep(obstacleCheckInterval)
+			synctest.Wait()
 			l.expectWarnings(t, "blocked", 1, fmt.Sprint("t:", partition),
 				fmt.Sprintf("for=%dm", 10*(2-partition)), "stays unowned: no room")
 			l.live(3 * time.Second)

@@ -5,7 +5,6 @@ package quorum
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"net/url"
 	"os"
 	"strconv"
@@ -51,11 +50,10 @@ func describedAs(partitions uint32, partitioner string) grpc.DialOption {
 func TestProducersAndGetsFollowThePrefixPartitioner(t *testing.T) {
 	for column, partitions := range map[int]uint32{2: 64, 3: 1000} {
 		synctest.Test(t, func(t *testing.T) {
-			var logs seen
 			log := judging(&seen{}, func(context.Context, *batchEntry) error { return nil })
 			log.get = func(*pb.GetRequest) (*pb.GetResponse, error) { return &pb.GetResponse{}, nil }
 			ctx, nodes := patience(t), network{}.serve(t, "first:1", plainServer(log))
-			client := nodes.connect(t, describedAs(partitions, "prefix"), logTo(&logs, slog.LevelWarn))
+			client := nodes.connect(t, describedAs(partitions, "prefix"))
 			producer := must(client.Producer(ctx, "t", nil))
 			whole := must(nodes.connect(t, describedAs(partitions, "murmur2")).Producer(ctx, "t", nil))
 			for _, row := range vectors(t, "prefix_partitioner.txt") {
@@ -68,10 +66,9 @@ func TestProducersAndGetsFollowThePrefixPartitioner(t *testing.T) {
 					PartitionOfKey([]byte(key), partitions))
 				must(producer.CompareAndDelete(ctx, state, rowRecord(first+"/status", nil)))
 			}
-			logs.expect(t)
 			state := must(client.Get(ctx, "t", "acme/db1", nil))
-			must(producer.CompareAndDelete(ctx, state, rowRecord("acme2/db1", nil)))
-			expectEqual(t, len(logs.take()), 1)
+			_, err := producer.CompareAndDelete(ctx, state, rowRecord("acme2/db1", nil))
+			expectError(t, err, ErrRefused)
 			expectEqual(t, must(producer.Put(ctx, "", nil)).Partition, PartitionOfKey(nil, partitions))
 		})
 	}
