@@ -96,6 +96,10 @@ std::optional<SupervisedCommand::End> BatchCommand::Await(Duration time_max) {
   return end_;
 }
 
+bool BatchCommand::AwaitStopSignal(Duration time_max) {
+  return command_.has_value() && command_->AwaitStopSignal(time_max);
+}
+
 bool BatchCommand::AwaitWrite(Duration time_max) {
   const std::optional<int> error = writer_->Await(*writing_, time_max);
   if (!error.has_value()) {

@@ -46,6 +46,7 @@ class BatchCommand {
   void Terminate();
   void KillAt(MonoTime time);
   std::optional<SupervisedCommand::End> Await(Duration time_max);
+  bool AwaitStopSignal(Duration time_max);
 
   const Faults& faults() const { return faults_; }
 

@@ -1,10 +1,12 @@
 // `quorumctl consume`: Consume (client/consume.h) with a command as its handler.
 
+#include <poll.h>
 #include <sys/resource.h>
 
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <csignal>
 #include <cstddef>
 #include <cstdint>
@@ -19,6 +21,7 @@
 #include "client/quorumctl/cli/arguments.h"
 #include "client/quorumctl/cli/stop_signals.h"
 #include "client/quorumctl/cli/suggestion.h"
+#include "client/quorumctl/consume/backlog_watch.h"
 #include "client/quorumctl/consume/batch_command.h"
 #include "client/quorumctl/consume/command_turns.h"
 #include "client/quorumctl/consume/group_topics.h"
@@ -41,8 +44,8 @@ constexpr char kConsumeHelp[] =
 
 Examples:
   quorumctl consume orders --group=billing --create -o json-text -- ./charge
-  quorumctl consume orders --group=billing --batch=1 -o raw -- sh -c 'read -r id; ./ship "$id"'
-  quorumctl consume orders --group=export --until-end -o json -- ./upload
+  quorumctl consume orders --group=shipping -o raw -- sh -c 'read -r id; ./ship "$id"'
+  quorumctl consume orders --group=export --batch=1000 --until-end -o json -- ./upload
 
 Batches:
   - The command gets one batch of one partition on standard input, in the formats of tail. It also
@@ -51,8 +54,10 @@ Batches:
     once, and in order within a partition.
   - Instances with the same group share the partitions. The commands of different partitions run at
     the same time, and batches beyond --parallel wait in their order.
-  - Batches begin with one record, and double while they take less than a third of --kill-after and
-    of the group's lead.timeout.ms.
+  - A batch has one record, unless --batch allows more. That is far faster, but the command must
+    then handle all its input. Without the option, a backlog above 1,000 records gets a warning.
+  - Larger batches begin with one record, and double while they take less than a third of
+    --kill-after and of the group's lead.timeout.ms.
   - --store-interval is faster, because no batch waits for its position's commit. A crash then
     repeats the batches of one interval, and one more. A stop or a move still repeats nothing.
 
@@ -75,20 +80,28 @@ Events:
   - The command fails, or its output cannot be written: its partition pauses for 0.1 s to 10 s, and
     begins again with one record. So a bad record ends up failing alone, and the warning has the
     command that skips it.
+  - The command exits before its descendants: the batch waits for them. Those that still run after
+    --kill-after get SIGKILL, and the batch then counts as failed.
   - The partition moves, or quorumctl is asked to stop: the command gets no signal, so that it can
     finish. After --kill-after it gets SIGKILL, and its batch is repeated. For a slower command,
     raise both --kill-after and the group's lead.timeout.ms, which is 10s by default.
   - The partition is lost: the command gets SIGKILL at once, and its batch is repeated.
   - The member is blocked, as by a partition without a leader: it keeps waiting, and warns about
     every 10 s.
-  - systemd stops the unit: set KillMode=mixed, because a command that exits with 0 at SIGTERM loses
-    its batch.
+  - A supervisor signals all processes, as systemd does without KillMode=mixed: the batch is
+    repeated, even if the command exits with 0.
+  - A member crashes: its partitions move after the group's lead.grace.ms, which --create sets to
+    300ms.
 
 Exit codes:
   - With --until-end, a failed partition is not retried. The other partitions finish, and the exit
     code is then that of the first failed command.
   - With --until-end, 1 if a position is unreadable or its records are gone.
-  - 127 if the command is not found, and 126 if it cannot start for another reason.)";
+  - 127 if the command is not found, and 126 if it cannot start for another reason.
+  - 141 if the reader of the output has gone. The batch that it has missed is not stored.)";
+
+// A supervisor signals one process after the other, so the keeper's signal may still be to come.
+constexpr Duration kKeeperSignalWait = std::chrono::milliseconds(250);
 
 struct ConsumeCommand : RecordReadCommand {
   GroupTopics topics;
@@ -97,6 +110,7 @@ struct ConsumeCommand : RecordReadCommand {
   bool creates = false;
   std::string first;
   std::optional<int64_t> since_ms;
+  std::optional<size_t> batch;
   std::optional<size_t> parallel;
 
   void Declare(Options& options) override {
@@ -108,9 +122,7 @@ struct ConsumeCommand : RecordReadCommand {
         .Required();
     options.Text("COMMAND", &job.words, "The program and its arguments, after --").Required();
     options.Flag("--create", &creates, "Create the group if it does not exist");
-    options
-        .Number("--batch", &consume.batch_records_max, 1, 1'000'000, "The most records of a batch")
-        .Default("1000");
+    options.Number("--batch", &batch, 1, 1'000'000, "The most records of a batch; default 1");
     options.Number("--parallel", &parallel, 1, 1'000'000,
                    "The most commands at a time; default: as many as ulimit -n allows");
     options.Choice("--from", &first, {"earliest", "latest"},
@@ -132,6 +144,7 @@ struct ConsumeCommand : RecordReadCommand {
   }
 
   std::string Check(const Globals& globals) override {
+    consume.batch_records_max = batch.value_or(1);
     if (first == "latest") consume.start = TailFromLatest{};
     if (since_ms.has_value()) consume.start = TailFromTime{*since_ms};
     const std::string fault = job.Check();
@@ -164,6 +177,12 @@ bool IsFromOutside(int exit_code) {
   return number == SIGTERM || number == SIGINT || number == SIGHUP || number == SIGPIPE;
 }
 
+// Without requested events, poll reports only errors and hangups.
+bool HasLostReader(int descriptor) {
+  pollfd output = {descriptor, 0, 0};
+  return poll(&output, 1, 0) > 0;
+}
+
 size_t CommandsThatFilesAllow() {
   rlimit limit = {};
   getrlimit(RLIMIT_NOFILE, &limit);
@@ -179,7 +198,8 @@ class ConsumeVerbRun {
       : command_(command),
         session_(session),
         signals_(signals),
-        turns_(command.parallel.value_or(CommandsThatFilesAllow())) {}
+        turns_(command.parallel.value_or(CommandsThatFilesAllow())),
+        backlog_(session.admin, command.topics.input_name) {}
 
   ExitCode Run();
 
@@ -194,7 +214,7 @@ class ConsumeVerbRun {
   std::string InputOf(const Batch& batch);
   Outcome RunCommand(const Batch& batch);
   std::optional<Error> Judge(const Batch& batch, const Outcome& outcome);
-  bool IsStopping() const { return signals_.came() || start_failure_ != 0; }
+  bool IsStopping() const { return signals_.came() || final_code_ != 0; }
   bool IsInterrupted(const Batch& batch) const {
     return IsStopping() || batch.state() != Shard::State::kOwned;
   }
@@ -206,13 +226,14 @@ class ConsumeVerbRun {
   Session& session_;
   const StopSignals& signals_;
   CommandTurns turns_;
+  BacklogWatch backlog_;
   // Empty if the commands inherit the output.
   std::optional<LineWriter> writer_;
   QueuedWarnings warnings_;
   // Guards the streams of the session. A thread must not wait for it while its command runs.
   Mutex streams_mutex_;
-  // The exit code of the first command that could not start, or 0.
-  std::atomic<int> start_failure_{0};
+  // The exit code of the first failure that no retry can mend, or 0.
+  std::atomic<int> final_code_{0};
   std::atomic<bool> told_restored_{false};
   std::atomic<bool> told_deletion_{false};
 };
@@ -247,14 +268,23 @@ ConsumeVerbRun::Outcome ConsumeVerbRun::RunCommand(const Batch& batch) {
   const std::string input = InputOf(batch);
   for (;;) {
     BatchCommand kept(job, batch, input, writer_.has_value() ? &*writer_ : nullptr);
-    const SupervisedCommand::End end = AwaitWhileOwned(
+    SupervisedCommand::End end = AwaitWhileOwned(
         kept, batch, {[this] { return IsStopping(); }, /*sends_sigterm=*/false, job.kill_after});
+    if (end.code == 0 && !end.got_stop_signal && signals_.came()) {
+      end.got_stop_signal = kept.AwaitStopSignal(kKeeperSignalWait);
+    }
     // The keeper may have reached its deadline just before it heard that the lease was renewed.
     if (!end.stopped || IsInterrupted(batch)) return {end, kept.faults()};
   }
 }
 
 std::optional<Error> ConsumeVerbRun::Handle(const Batch& batch) {
+  if (!command_.batch.has_value() && backlog_.Exceeds(batch)) {
+    warnings_.Add(
+        absl::StrCat("more than ", BacklogWatch::kRecordsMax,
+                     " records wait, and the command runs once for each; if it handles "
+                     "all lines of its input, add --batch=1000, and otherwise --batch=1"));
+  }
   Outcome outcome;
   const auto gives_up = [&] {
     // The wait for a turn says nothing about the command's speed.
@@ -269,10 +299,18 @@ std::optional<Error> ConsumeVerbRun::Handle(const Batch& batch) {
   const SupervisedCommand::End& end = outcome.end;
   if (end.start_error != 0 || end.killed_descendants) {
     MutexLock lock(&streams_mutex_);
-    if (start_failure_ == 0) {
-      if (end.start_error != 0) start_failure_ = end.code;
+    if (final_code_ == 0) {
+      if (end.start_error != 0) final_code_ = end.code;
       command_.job.Report(session_, command_.topics.What(session_), end);
     }
+  }
+  // A command that writes directly fails in its own way if the reader has gone.
+  if (outcome.faults.output == EPIPE ||
+      (end.code != 0 && !writer_.has_value() && HasLostReader(session_.streams.out_descriptor))) {
+    if (int none = 0; final_code_.compare_exchange_strong(none, 128 + SIGPIPE)) {
+      warnings_.Add("the reader of the output has gone, so this member leaves its group");
+    }
+    return InterruptedError();
   }
   return Judge(batch, outcome);
 }
@@ -295,8 +333,18 @@ std::optional<Error> ConsumeVerbRun::Judge(const Batch& batch, const Outcome& ou
   }
   if (const int fault = outcome.faults.output; fault != 0) {
     return WithoutSkipAdvice(
-        CommandError(absl::StrCat("cannot write the output: ", std::strerror(fault)),
-                     absl::StrCat(fault == EPIPE ? 128 + SIGPIPE : 1)));
+        CommandError(absl::StrCat("cannot write the output: ", std::strerror(fault)), "1"));
+  }
+  // Many programs give up their work at such a signal, and still exit with 0.
+  if (end.code == 0 && end.got_stop_signal) {
+    warnings_.Add(absl::StrCat("a stop signal has reached the command for ",
+                               command_.topics.input_name, ":", batch.partition(),
+                               ", so its batch will be repeated; signal only quorumctl, as with "
+                               "systemd's KillMode=mixed"));
+    return InterruptedError();
+  }
+  if (end.code == 0 && end.killed_descendants) {
+    return WithoutSkipAdvice(CommandError("its processes were killed before they had ended", "1"));
   }
   if (end.code == 0) return std::nullopt;
   const Error error = CommandError(absl::StrCat("exit code ", end.code), absl::StrCat(end.code));
@@ -336,7 +384,7 @@ ExitCode ConsumeVerbRun::Run() {
       Consume(session_.client, command_.topics.input_name, command_.topics.group_name, options,
               [this](const Batch& batch) { return Handle(batch); });
   TellWarnings();
-  if (start_failure_ != 0) return static_cast<ExitCode>(start_failure_.load());
+  if (final_code_ != 0) return static_cast<ExitCode>(final_code_.load());
   return error.has_value() ? Fail(*error) : ExitCode::kDone;
 }
 

@@ -21,6 +21,7 @@
 #include <optional>
 #include <utility>
 
+#include "client/quorumctl/cli/stop_signals.h"
 #include "client/quorumctl/lead/supervised_command.h"
 #include "service/base/system_clock.h"
 
@@ -185,6 +186,31 @@ void KeepOnlyOwnFiles(const KeeperPlan& plan) {
   open("/dev/null", O_RDONLY);
 }
 
+// Returns when quorumctl has closed the socket. A socket that is closed with unread orders would
+// reset the connection, and lose the report.
+void ReportEnd(SupervisedCommand::End end, int stop_signals) {
+  std::array<pollfd, 2> sources = {{{kKeeperSocket, POLLIN, 0}, {stop_signals, POLLIN, 0}}};
+  end.got_stop_signal = poll(&sources[1], 1, 0) > 0;
+  send(kKeeperSocket, &end, sizeof(end), MSG_NOSIGNAL);
+  for (KeeperOrder late; poll(sources.data(), end.got_stop_signal ? 1 : 2, -1) > 0;) {
+    if (sources[0].revents == 0) {
+      end.got_stop_signal = true;
+      send(kKeeperSocket, &end, sizeof(end), MSG_NOSIGNAL);
+    } else if (recv(kKeeperSocket, &late, sizeof(late), 0) <= 0) {
+      return;
+    }
+  }
+}
+
+// Returns a descriptor that is readable while one of these blocked signals is pending, or -1.
+template <size_t kCount>
+int WatchSignals(const std::array<int, kCount>& numbers) {
+  sigset_t set;
+  sigemptyset(&set);
+  for (const int number : numbers) sigaddset(&set, number);
+  return signalfd(-1, &set, SFD_CLOEXEC);
+}
+
 // All signals are blocked.
 [[noreturn]] void BecomeKeeper(char* const* words, char* const* variables, const KeeperPlan& plan) {
   // A signal for quorumctl by its group, its terminal or its name must not reach the keeper.
@@ -193,13 +219,13 @@ void KeepOnlyOwnFiles(const KeeperPlan& plan) {
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   KeepOnlyOwnFiles(plan);
   std::signal(SIGCHLD, SIG_DFL);
-  sigset_t of_children;
-  sigemptyset(&of_children);
-  sigaddset(&of_children, SIGCHLD);
-  const int child_signals = signalfd(-1, &of_children, SFD_CLOEXEC);
+  const int child_signals = WatchSignals(std::array{SIGCHLD});
+  const int stop_signals = WatchSignals(StopSignals::kSignals);
   std::array<int, 2> errors = {};
   pid_t command = -1;
-  if (child_signals >= 0 && pipe2(errors.data(), O_CLOEXEC) == 0) command = vfork();
+  if (child_signals >= 0 && stop_signals >= 0 && pipe2(errors.data(), O_CLOEXEC) == 0) {
+    command = vfork();
+  }
   if (command == 0) BecomeCommand(words, variables, errors[1]);
   SupervisedCommand::End end{126, false, command < 0 ? errno : 0};
   if (command > 0) {
@@ -212,10 +238,7 @@ void KeepOnlyOwnFiles(const KeeperPlan& plan) {
     tree.Kill();
     end.code = tree.code().value_or(128 + SIGKILL);
   }
-  send(kKeeperSocket, &end, sizeof(end), MSG_NOSIGNAL);
-  // A socket that is closed with unread orders would reset the connection, and lose that message.
-  for (KeeperOrder late; recv(kKeeperSocket, &late, sizeof(late), 0) > 0;) {
-  }
+  ReportEnd(end, stop_signals);
   _exit(0);
 }
 

@@ -1,5 +1,6 @@
 // The keeper: the watchdog process of a SupervisedCommand (supervised_command.h). It reads
-// KeeperOrders from its socket, and sends one SupervisedCommand::End back.
+// KeeperOrders from its socket, and sends a SupervisedCommand::End back. A later stop signal makes
+// it send that again, with `got_stop_signal`.
 //
 // Thread: any.
 

@@ -15,6 +15,7 @@
 #include "client/quorumctl/lead/keeper.h"
 #include "client/quorumctl/lead/keeper_spawner.h"
 #include "service/base/grpc_version/grpc_options.h"
+#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -83,6 +84,15 @@ std::optional<SupervisedCommand::End> SupervisedCommand::Await(Duration time_max
   end.lost_keeper = true;
   recv(socket_, &end, sizeof(end), 0);
   return end;
+}
+
+bool SupervisedCommand::AwaitStopSignal(Duration time_max) {
+  const MonoTime deadline = SystemClock().Now() + time_max;
+  // A signal for this process ends a wait early.
+  for (Duration left = time_max; left > Duration(0); left = deadline - SystemClock().Now()) {
+    if (const std::optional<End> end = Await(left)) return end->got_stop_signal;
+  }
+  return false;
 }
 
 }  // namespace quorum::client::quorumctl

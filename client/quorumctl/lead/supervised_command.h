@@ -35,6 +35,9 @@ class SupervisedCommand {
     bool killed_descendants = false;
     // The keeper died without a report, or never ran.
     bool lost_keeper = false;
+    // The keeper has got SIGTERM, SIGINT or SIGHUP. Only a supervisor that signals all processes
+    // reaches it, so the command has probably got that signal too.
+    bool got_stop_signal = false;
   };
 
   // `words` is the argv. `variables` are NAME=VALUE, and are added to the environment of this
@@ -57,6 +60,8 @@ class SupervisedCommand {
   // Waits up to `time_max` until the command and all its descendants are gone. The wait also ends
   // when the descriptor `other` is readable.
   std::optional<End> Await(Duration time_max, int other = -1);
+  // For an End without `got_stop_signal`: waits up to `time_max` for such a signal.
+  bool AwaitStopSignal(Duration time_max);
 
  private:
   // Sends `kill_at_` and `terminate_` to the keeper.

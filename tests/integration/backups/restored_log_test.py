@@ -80,7 +80,7 @@ class RestoredLogTest(QuorumctlCase):
             for number in range(count):
                 self.ctl(f"put cfg {name}{number} {name}{number}")
 
-        consume = "consume cfg --group=audit --create --until-end -o raw -- cat"
+        consume = "consume cfg --group=audit --create --batch=1000 --until-end -o raw -- cat"
         self.ctl("topic create cfg --keys --partitions=1 --config=history.ms=1d")
         put("saved", 2)
         self.ctl("backup cfg --to=cfg")

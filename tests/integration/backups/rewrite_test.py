@@ -86,7 +86,7 @@ class RewriteTest(BackupCase):
 
         def consume(topic: str, group: str) -> list[str]:
             options = f"--group={group} --create --until-end -o raw"
-            return self.ctl(f"consume {topic} {options} -- cat").split()
+            return self.ctl(f"consume {topic} {options} --batch=1000 -- cat").split()
 
         self.ctl("topic create t --partitions=2")
         handled = append(range(40))

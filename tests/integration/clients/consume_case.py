@@ -10,7 +10,7 @@ from local_cluster import WAIT_SECONDS, LocalCluster
 from quorumctl_case import QUORUMCTL, QUORUMD, QuorumctlCase
 
 # No member is silent for so long by accident.
-GROUP = "--config=cleanup.policy=compact --config=lead.timeout.ms=300000"
+GROUP = "--config=cleanup.policy=compact --config=lead.timeout.ms=300000,lead.grace.ms=300"
 KEEP = 'cat >>"$TOPIC.values"'
 PICKY = 'batch=$(cat); case $batch in *poison*) exit 3;; esac; echo "$batch" >>"$TOPIC.values"'
 SLOW = 'touch "$TOPIC.began"; until test -e "$TOPIC.go"; do sleep 0.05; done; ' + KEEP
@@ -76,7 +76,9 @@ class ConsumeCase(QuorumctlCase):
         return self.file("values").read_text().split() if self.file("values").exists() else []
 
     def drain(self, options="", script=KEEP, code=0):
-        """Returns the values that one run with --until-end handles."""
+        """Returns the values that one run with --until-end handles, in large batches."""
+        if "--batch" not in options:
+            options += " --batch=1000"
         self.file("values").unlink(missing_ok=True)
         self.ends(self.start(f"--until-end {options}", script), code)
         return self.values()

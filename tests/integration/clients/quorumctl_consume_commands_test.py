@@ -9,7 +9,7 @@ import subprocess
 from pathlib import Path
 
 import case_report
-from consume_case import SLOW, ConsumeCase, numbers
+from consume_case import KEEP, SLOW, ConsumeCase, numbers
 from local_cluster import WAIT_SECONDS, wait_until
 
 # Each of two commands writes half a line, and the rest when the other has written its half.
@@ -83,6 +83,30 @@ class OutputTest(ConsumeCase):
             self.ends(self.start("--until-end", "cat", broken), 128 + signal.SIGPIPE)
         self.assertNotIn("skip", self.said())
         self.assertEqual(self.drain(), ["1"])
+
+    def test_a_member_whose_reader_has_gone_leaves(self):
+        self.create()
+        self.append(["1"])
+        reading, writing = os.pipe()
+        os.close(reading)
+        with open(writing, "w") as broken:
+            # The last command writes directly, and turns its SIGPIPE into another failure.
+            for options, output in (("", "cat"), ("--parallel=1", "cat"),
+                                    ("--parallel=1", "cat || exit 1")):
+                self.file("values").unlink(missing_ok=True)
+                process = self.start(options, f'echo run >>"$TOPIC.values"; {output}', broken)
+                self.ends(process, 128 + signal.SIGPIPE)
+                self.assertEqual(self.values(), ["run"])
+                self.assertNotIn("skip", self.said())
+        self.assertEqual(self.drain(), ["1"])
+
+    def test_a_full_disk_only_pauses(self):
+        self.create()
+        self.append(["1"])
+        with open("/dev/full", "w") as full:
+            process = self.start("", 'echo run >>"$TOPIC.values"; cat', full)
+        wait_until("the batch is repeated", lambda: len(self.values()) > 1)
+        self.assertIsNone(process.poll())
 
     def test_a_reader_that_pauses_holds_up_no_stop(self):
         self.create()
@@ -165,6 +189,42 @@ class ProcessesTest(ConsumeCase):
         first = self.values()
         self.assertEqual((len(first), self.said()), (1, ""))
         self.assertCountEqual(first + self.drain(), numbers(1, 3))
+
+    def test_a_signal_for_all_processes_stores_no_batch(self):
+        self.fill(1)
+        script = 'trap "exit 0" TERM; echo $$ $PPID >"$TOPIC.values"; while :; do sleep 0.05; done'
+        process = self.start("--kill-after=5m", script)
+        command, keeper = map(int, wait_until("the command runs", self.values))
+        for pid in (process.pid, keeper, command):
+            os.kill(pid, signal.SIGTERM)
+        self.ends(process, -signal.SIGTERM)
+        self.assertIn("its batch will be repeated", self.said())
+        self.assertEqual(self.drain(), ["1"])
+
+    def test_a_signal_that_reaches_the_keeper_last_stores_no_batch(self):
+        self.fill(1)
+        script = 'echo $$ $PPID >"$TOPIC.values"; until test -e "$TOPIC.go"; do sleep 0.05; done'
+        process = self.start("--kill-after=5m", script)
+        command, keeper = map(int, wait_until("the command runs", self.values))
+        process.terminate()
+        wait_until("the member leaves", lambda: "leaving" in self.ctl(
+            f"owners {self.group} --name={self.topic}").stdout)
+        # The pause makes sure that quorumctl reads the keeper's report only after the signal.
+        process.send_signal(signal.SIGSTOP)
+        self.file("go").touch()
+        wait_until("the keeper has reported", lambda: not Path(f"/proc/{command}").exists()
+                   and "State:\tS" in Path(f"/proc/{keeper}/status").read_text())
+        os.kill(keeper, signal.SIGTERM)
+        process.send_signal(signal.SIGCONT)
+        self.ends(process, -signal.SIGTERM)
+        self.assertEqual(self.drain(), ["1"])
+
+    def test_a_batch_whose_background_work_is_killed_is_not_stored(self):
+        self.fill(1)
+        self.drain("--kill-after=100ms", "sleep 600 &", 1)
+        self.assertIn("outlived the command", self.said())
+        self.assertNotIn("skip", self.said())
+        self.assertEqual(self.drain("--kill-after=5m", f"exec 3<&0; {KEEP} <&3 &"), ["1"])
 
     def test_commands_run_after_the_spawner_is_killed(self):
         self.fill(1)

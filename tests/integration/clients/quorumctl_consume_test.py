@@ -19,6 +19,8 @@ class ConsumeTest(ConsumeCase):
         self.append(numbers(101, 120), 2)
         values = self.drain("--create")
         self.assertIn("created the group", self.said())
+        # A description leaves out a grace of 300 ms.
+        self.assertNotIn("lead.grace.ms", self.json(f"topic describe {self.group}")["config"])
         self.assertCountEqual(values, numbers(1, 120))
         self.assertEqual([value for value in values if int(value) <= 100], numbers(1, 100))
         self.assertEqual((self.drain("--create"), self.said()), ([], ""))
@@ -30,6 +32,20 @@ class ConsumeTest(ConsumeCase):
         self.append(numbers(1, 20))
         self.assertEqual(self.drain("--batch=5 --kill-after=5m", 'wc -l >>"$TOPIC.values"'),
                          ["1", "2", "4", "5", "5", "3"])
+
+    def test_a_command_that_reads_one_line_misses_no_record(self):
+        self.create()
+        self.append(numbers(1, 20))
+        self.ends(self.start("--until-end", 'read -r id; echo "$id" >>"$TOPIC.values"'), 0)
+        self.assertEqual((self.values(), self.said()), (numbers(1, 20), ""))
+
+    def test_a_backlog_gets_one_warning_unless_the_batch_is_chosen(self):
+        self.create(2)
+        for partition in (0, 1):
+            self.append(numbers(1, 600), partition)
+        for option, warnings in (("", 1), ("--batch=1", 0)):
+            self.ends(self.start(f"--until-end {option}", "exit 3"), 3)
+            self.assertEqual(self.said().count("add --batch=1000"), warnings)
 
     def test_the_command_gets_the_lines_of_tail(self):
         self.create()
