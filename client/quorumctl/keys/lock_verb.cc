@@ -27,6 +27,7 @@ constexpr char kLockHelp[] = R"(Run a command while holding a lock.
 Examples:
   quorumctl lock live deploy -- ./deploy.sh
   quorumctl lock live sync --ttl=30s --give-up-after=0 -- ./sync.sh
+  ./dump | quorumctl lock live upload -- ./upload
 
 The lock:
   - The lock is a key with a TTL, in a topic of topic create --leases.
@@ -39,7 +40,7 @@ The lock:
   - A lock keeps runs apart, but a short job that cron starts on three machines still runs three
     times. To run the job once, use quorumctl lead with --hold.
 
-The command gets input only with --stdin. Its variables are:
+The command inherits standard input, unless that is a terminal. Its variables are:
   QUORUM_LOCK_TOPIC, QUORUM_LOCK_KEY
   QUORUM_LOCK_VALUE
       the key's value; a Txn with this if_value fails once the lock is lost
@@ -74,7 +75,7 @@ struct LockCommand : Command {
   void Declare(Options& options) override {
     options.Topic(&target.topic, "A topic with leases").Required();
     options.NonEmpty("KEY", &key, "The name of the lock").Required();
-    job.Declare(options);
+    job.Declare(options, "Pass standard input on to the command, even if it is a terminal");
     options
         .Time("--ttl", &ttl, "The lock outlives a dead holder by this time",
               "a time of 1s to 24h, such as 30s")
@@ -199,13 +200,13 @@ class LockRun {
 
   SupervisedCommand::End RunCommand(const KeyLock& lock) const {
     const Job& job = command_.job;
-    job.WarnOfUnreadInput(session_);
+    const bool passes_input = job.passes_input || !session_.streams.in_is_terminal;
     SupervisedCommand kept(job.words,
                            {"QUORUM_LOCK_TOPIC=" + command_.target.topic,
                             "QUORUM_LOCK_KEY=" + command_.key, "QUORUM_LOCK_VALUE=" + lock.value(),
                             absl::StrCat("QUORUM_LOCK_EPOCH=", lock.leader_epoch().value()),
                             absl::StrCat("QUORUM_LOCK_TOKEN=", lock.token().value())},
-                           lock.lease_end(), job.kill_after, job.passes_input);
+                           lock.lease_end(), job.kill_after, passes_input);
     MonoTime kill_at = kNever;
     std::optional<SupervisedCommand::End> end;
     while (!(end = kept.Await(kLockLook)).has_value()) {

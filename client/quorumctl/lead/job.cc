@@ -1,8 +1,5 @@
 #include "client/quorumctl/lead/job.h"
 
-#include <sys/ioctl.h>
-#include <unistd.h>
-
 #include <cerrno>
 #include <cstring>
 
@@ -27,9 +24,9 @@ const char* LimitAdvice(int error) {
   }
 }
 
-void Job::Declare(Options& options) {
+void Job::Declare(Options& options, const std::string& stdin_help) {
   options.Text("COMMAND", &words, "The program and its arguments, after --").Required();
-  options.Flag("--stdin", &passes_input, "Pass standard input on to the command");
+  options.Flag("--stdin", &passes_input, stdin_help);
   options
       .Time("--kill-after", &kill_after,
             "The time from SIGTERM, or from the command's exit, to SIGKILL")
@@ -39,16 +36,6 @@ void Job::Declare(Options& options) {
                     "0 or a time of 1ms to 24h, such as 30s",
                     "Exit after waiting this long for others; 0 tries once; default: wait");
   give_up.type = "DURATION";
-}
-
-void Job::WarnOfUnreadInput(const Session& session) const {
-  // Cron would mail the warning for each round of a `while read` loop.
-  if (passes_input || session.streams.in_is_terminal || !session.streams.err_is_terminal) return;
-  int unread = 0;
-  if (ioctl(STDIN_FILENO, FIONREAD, &unread) != 0 || unread == 0) return;
-  session.Warn(
-      "the command does not get the data on standard input; add --stdin to pass it on, or "
-      "</dev/null if it is for another program");
 }
 
 void Job::Report(const Session& session, const std::string& what,

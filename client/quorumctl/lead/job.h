@@ -28,12 +28,10 @@ struct Job {
   bool passes_input = false;
 
   // Must follow the verb's own arguments.
-  void Declare(Options& options);
+  void Declare(Options& options, const std::string& stdin_help);
   // Returns the usage error, or "".
   std::string Check() const { return words.front().empty() ? "the command is empty" : ""; }
 
-  // Warns if standard input has data that the command will not get.
-  void WarnOfUnreadInput(const Session& session) const;
   // Explains a failed start, and warns of killed descendants.
   void Report(const Session& session, const std::string& what,
               const SupervisedCommand::End& end) const;

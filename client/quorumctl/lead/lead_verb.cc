@@ -1,6 +1,9 @@
 // `quorumctl lead`. The member's thread for each partition runs the command. The main thread
 // decides when the member leaves.
 
+#include <sys/ioctl.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -46,7 +49,7 @@ Groups:
 The command:
   - Put -- before the command, or quorumctl takes the command's options for its own.
   - The command has no terminal, and inherits the output. It gets input only with --stdin, which
-    needs a topic of one partition.
+    needs a topic of one partition. Input that it does not get causes a warning.
   - QUORUM_LEAD_TOPIC, QUORUM_LEAD_PARTITION and QUORUM_LEAD_MEMBER name the grant.
   - QUORUM_LEAD_EPOCH and QUORUM_LEAD_TOKEN are the fencing token. The pair (epoch, token) increases
     with each new owner.
@@ -63,6 +66,9 @@ Events:
     releases its partitions, and dies of that signal.
   - quorumctl is killed: a lead-keeper process sends SIGKILL to the command's process group. If the
     keeper is killed too, only the command's first process dies.
+  - A member crashes or loses its connection: its partitions move after the topic's lead.grace.ms.
+    If that equals lead.timeout.ms, as in a new topic, its commands have ended by then. A grace such
+    as 300ms fails over sooner, but two commands may then run at once, and need the fencing token.
   - A command fails: the other commands get SIGTERM, and quorumctl exits.
   - A command exits before its descendants: the partition stays owned until they have ended. Those
     that still run after --kill-after get SIGKILL, with a warning.
@@ -84,7 +90,7 @@ struct LeadCommand : GroupCommand {
 
   void Declare(Options& options) override {
     GroupCommand::Declare(options);
-    job.Declare(options);
+    job.Declare(options, "Pass standard input on to the command");
     DeclareMember(options, &member);
     ShortText(options, "--address", &address, 1024, "The address that quorumctl owners shows");
     options.Time("--hold", &hold, "After a success, keep the partitions this long from the start");
@@ -114,6 +120,8 @@ class LeadRun {
   bool ExpectsMore(const std::set<uint32_t>& succeeded);
   // Tells a person once whom this member waits for.
   void NoteOwners();
+  // Warns once if standard input has data that the command does not get.
+  void WarnOfUnreadInput() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const LeadCommand& command_;
   Session& session_;
@@ -129,6 +137,7 @@ class LeadRun {
   std::optional<MonoTime> first_start_ ABSL_GUARDED_BY(mutex_);
   bool has_succeeded_ ABSL_GUARDED_BY(mutex_) = false;
   bool has_stopped_ ABSL_GUARDED_BY(mutex_) = false;
+  bool told_input_ ABSL_GUARDED_BY(mutex_) = false;
   std::optional<int> failure_ ABSL_GUARDED_BY(mutex_);
   // The main thread's: since when the member has joined and runs no command.
   std::optional<MonoTime> idle_since_;
@@ -156,7 +165,6 @@ void LeadRun::Own(Shard& shard) {
     MutexLock lock(&mutex_);
     if (!first_start_.has_value()) {
       first_start_ = clock_.Now();
-      command_.job.WarnOfUnreadInput(session_);
     } else if (command_.job.passes_input) {
       // A second command would get the rest of the input, or nothing, and might report success.
       return;
@@ -268,6 +276,17 @@ void LeadRun::NoteOwners() {
                              absl::StrJoin(names, ", ")));
 }
 
+void LeadRun::WarnOfUnreadInput() {
+  if (command_.job.passes_input || session_.streams.in_is_terminal) return;
+  if (told_input_ || !first_start_.has_value()) return;
+  int unread = 0;
+  if (ioctl(STDIN_FILENO, FIONREAD, &unread) != 0 || unread == 0) return;
+  told_input_ = true;
+  session_.Warn(
+      "the command does not get the data on standard input; add --stdin to pass it on, or "
+      "</dev/null if it is for another program");
+}
+
 ExitCode LeadRun::Run(const StopSignals& signals) {
   std::optional<ExitCode> code;
   while (!code.has_value() && !signals.came() && !member_.AwaitEnd(kShardLook)) {
@@ -275,6 +294,7 @@ ExitCode LeadRun::Run(const StopSignals& signals) {
     code = Verdict();
     MutexLock lock(&mutex_);
     warnings_.Tell(session_);
+    WarnOfUnreadInput();
   }
   stopping_ = true;
   member_.Leave();

@@ -104,18 +104,16 @@ class JobCases:
             self.finishes_alone(holder, -signal.SIGTERM)
             self.assertEqual((self.here / "signals").read_text(), "\n")
 
-    def test_the_command_gets_input_only_on_request(self):
-        self.assertEqual(self.ctl(f"{self.verb} --stdin -- cat", stdin="1\n2\n").stdout, "1\n2\n")
-        (self.here / "input").write_text("data")
-        with (self.here / "input").open() as given:
-            self.assertEqual(self.ends(self.start("", "cat", given), 0), ("", ""), "cron mails it")
-            near, far = os.openpty()
-            with open(near) as screen, open(far, "w") as terminal:
-                self.ends(self.start("", "cat", given, stderr=terminal), 0)
-                print("end", file=terminal, flush=True)
-                self.assertRegex("".join(iter(screen.readline, "end\n")), "warning: .*--stdin")
-            self.assertEqual(self.ends(self.start("--stdin", "cat", given), 0), ("data", ""))
-            self.assertEqual(self.ends(self.start("", "cat", given), 0), ("", ""))
+    def test_the_command_gets_input_on_request(self):
+        done = self.ctl(f"{self.verb} --stdin -- cat", stdin="1\n2\n")
+        self.assertEqual((done.stdout, done.stderr), ("1\n2\n", ""))
+
+    def test_the_command_gets_a_terminal_only_on_request(self):
+        near, far = os.openpty()
+        with open(near, "w") as keyboard, open(far) as terminal:
+            print("typed", file=keyboard, flush=True)
+            for option, out in (("", ""), ("--stdin", "typed\n")):
+                self.assertEqual(self.ends(self.start(option, "head -n 1", terminal), 0), (out, ""))
 
     def test_one_attempt_succeeds_without_a_rival(self):
         for zero in ("0", "0s"):
@@ -149,11 +147,25 @@ class LockJobTest(JobCases, KeyCase):
     words = "lock {} job"
     code_after_deletion = 6
 
+    def test_the_command_inherits_a_pipe(self):
+        done = self.ctl(f"{self.verb} -- cat", stdin="1\n2\n")
+        self.assertEqual((done.stdout, done.stderr), ("1\n2\n", ""))
+
 
 class LeadJobTest(JobCases, KeyCase):
-    settings = "--config=lead.timeout.ms=300000"
+    settings = "--config=lead.timeout.ms=300000,lead.grace.ms=300"
     words = "lead {}"
     code_after_deletion = 3
+
+    def test_input_that_the_command_does_not_get_causes_one_warning(self):
+        self.assertEqual(self.ctl(f"{self.verb} -- cat").stderr, "", "cron gives an empty pipe")
+        job = self.start("", "cat; touch started; until [ -e go ]; do sleep 0.05; done",
+                         subprocess.PIPE)
+        self.await_file("started")
+        print("late", file=job.stdin, flush=True)
+        (self.here / "go").touch()
+        out, err = self.ends(job, 0)
+        self.assertEqual((out, err.count("add --stdin")), ("", 1))
 
     def test_several_commands_cannot_share_the_input(self):
         self.ctl("topic create several --partitions=2")

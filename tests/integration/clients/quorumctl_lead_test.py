@@ -17,7 +17,7 @@ from quorumctl_case import QUORUMCTL, QUORUMD, QuorumctlCase
 from secure_cluster import SecureCluster
 
 # No member is silent for so long by accident.
-PATIENT = "--config=lead.timeout.ms=300000"
+PATIENT = "--config=lead.timeout.ms=300000,lead.grace.ms=300"
 # A handover that needs that timeout must fail its case.
 HANDOVER_SECONDS = 150
 HASTY = "--config=lead.timeout.ms=3000"
