@@ -49,6 +49,11 @@ std::string OptionAdvice(const Error& error, const std::string& look, const std:
   if (reason == v1::ERROR_REASON_OFFSET_OUT_OF_RANGE && (verb == "tail" || verb == "read")) {
     return "use an offset within the log, or read with --from=earliest: " + look;
   }
+  if (reason == v1::ERROR_REASON_LEADER_NOT_AVAILABLE && (verb == "tail" || verb == "read")) {
+    return "raise --timeout, or start the missing nodes; --stale-ok reads a surviving replica, "
+           "which "
+           "may lack records";
+  }
   // The usual advice, a later time, would leave bad values in place.
   if (reason == v1::ERROR_REASON_HISTORY_COMPACTED && verb == "undo") {
     return "take the old values from a backup that precedes the mistake; to keep more from now on, "
@@ -96,7 +101,7 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look,
     case v1::ERROR_REASON_RESTORING:
       return "wait for quorumctl restore, or run it again if it was interrupted";
     case v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW:
-      return "upgrade quorumd on all nodes, then run: quorumctl cluster upgrade";
+      return "upgrade quorumd on all nodes; see their versions: quorumctl cluster describe";
     case v1::ERROR_REASON_WRONG_CLEANUP_POLICY:
       return "see the topic's cleanup.policy with quorumctl topic describe TOPIC";
     case v1::ERROR_REASON_CONDITION_FAILED:

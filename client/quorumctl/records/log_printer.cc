@@ -98,6 +98,7 @@ void LogPrinter::Print(const TailReset& reset, std::optional<uint64_t> topic_id)
                     reset.offset.value()));
   if (reset.kind == v1::SNAPSHOT_KIND_RESTORED) NoteRestored(topic_id);
   told_piece_ = false;
+  has_gap_ |= has_position_ && !reset.snapshot;
   if (!session_.json || !has_position_) return;
   session_.streams.out << Line({{"topic", partition_.topic},
                                 {"partition", partition_.index},

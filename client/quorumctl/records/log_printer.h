@@ -30,6 +30,9 @@ class LogPrinter {
 
   const PartitionName& partition() const { return partition_; }
 
+  // Whether a reset has skipped records that the command asked for, and no snapshot replaces them.
+  bool has_gap() const { return has_gap_; }
+
   void Print(const std::vector<TailRecord>& records);
   // `topic_id` is that of the stream or answer which has brought the reset.
   void Print(const TailReset& reset, std::optional<uint64_t> topic_id);
@@ -49,6 +52,7 @@ class LogPrinter {
   const Session& session_;
   // True if the consumer of the output may hold state that a reset invalidates.
   bool has_position_;
+  bool has_gap_ = false;
   bool told_piece_ = false;
 };
 

@@ -35,6 +35,7 @@ struct ReadRange : RecordReadCommand {
     spec.end = before;
     spec.max_records = max_records;
     spec.linearizable = linearizable;
+    spec.stale_ok = stale_ok;
     spec.min_offset = min_offset;
     spec.topic_id = topic_id;
     spec.last_epoch = last_epoch;
@@ -71,12 +72,14 @@ const Verb<ReadRange> kReadRange("read", R"(Read a range of committed records, w
 
 Examples:
   quorumctl read orders:0 --from=17 --before=20
-  quorumctl read orders:0 --linearizable -o json
+  quorumctl read orders:0 --stale-ok -o json
   quorumctl read orders:0 --max=10 -o json-text
 
-The output is the same as that of tail. The command fails if records of the range were deleted. If a
-snapshot has replaced them, it prints the whole snapshot. To start among the records of a restore,
-name the restored topic with --id.)");
+The output is the same as that of tail. It includes every append that was acknowledged before the
+command, which needs a leader. With --stale-ok or --min-offset, any replica may answer.
+
+The command fails if records of the range were deleted. If a snapshot has replaced them, it prints
+the whole snapshot. To start among the records of a restore, name the restored topic with --id.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -61,6 +61,7 @@ void RecordReadCommand::DeclareShared(Options& options, const std::string& start
   DeclareFormat(options);
   options.Flag("--linearizable", &linearizable,
                "Include every append that was acknowledged before the command; needs a leader");
+  options.Flag("--stale-ok", &stale_ok, "Accept a replica that may lack new records");
   options.Number("--min-offset", &min_offset, 0, kOffsetMax,
                  "Wait until the replica has all records below this offset");
   options.Number("--last-epoch", &last_epoch, 0, kEpochLimit.value() - 1,

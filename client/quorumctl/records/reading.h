@@ -25,6 +25,7 @@ struct RecordReadCommand : Command {
   // For raw output; empty: print values only.
   std::string key_separator;
   bool linearizable = false;
+  bool stale_ok = false;
   std::optional<Offset> min_offset;
   std::optional<Epoch> last_epoch;
   std::optional<uint64_t> topic_id;

@@ -43,11 +43,13 @@ Examples:
   quorumctl tail orders:0 --since=2h --until=1h
   quorumctl tail orders:0 --last=10 -o json-text
   quorumctl tail orders --last=1 --until-end
-  quorumctl tail orders:0 --until-end --linearizable
+  quorumctl tail orders:0 --until-end --stale-ok
 
 When it ends:
   - The command fails over if a node is lost.
   - Without --max, --until and --until-end, the command follows the log until Ctrl-C.
+  - --until-end and --from=latest cover every append that was acknowledged before the command, so
+    they need a leader. With --stale-ok or --min-offset, any replica may answer.
   - With --timeout, the command exits with code 4 if no record arrives for that long.
 
 A whole topic:
@@ -72,6 +74,8 @@ Output:
 Removed and restored records:
   - If retention or compaction has removed records, the command says so on standard error, and
     continues with the snapshot or the earliest record.
+  - If it has skipped records that no snapshot replaces, it ends with exit code 1. The records
+    before the start of --from=earliest do not count.
   - With -o json, the command also prints a "reset" line, except at the start of
     --from=earliest.
   - The command fails if the topic is restored meanwhile.
@@ -84,7 +88,6 @@ struct Tail : RecordReadCommand {
   // Stop before the first append at or after this time.
   std::optional<int64_t> until_ms;
   bool until_end = false;
-  bool stale_ok = false;
   // Stop if no record has arrived for this long; empty: wait without a limit.
   std::optional<Duration> silence_max;
 
@@ -102,7 +105,6 @@ struct Tail : RecordReadCommand {
     options.Flag("--until-end", &until_end, "Stop at the current high watermark");
     options.Flag("--follow", nullptr, "Wait for new records (default)").Excludes("--until-end");
     DeclareShared(options, "earliest, latest or an offset");
-    options.Flag("--stale-ok", &stale_ok, "Stay on a replica that may lack new records");
   }
 
   std::string Check(const Globals& globals) override {
@@ -139,8 +141,14 @@ class TailRun {
   ExitCode Run() {
     std::optional<ExitCode> ended = Prepare();
     while (!ended.has_value()) ended = Step();
-    if (*ended == ExitCode::kDone) session_.ClearProgress();
-    return *ended;
+    if (*ended != ExitCode::kDone) return *ended;
+    session_.ClearProgress();
+    if (!with_gap_.has_value()) return ExitCode::kDone;
+    const std::string name = with_gap_->ToString();
+    return session_.Abort(
+        ExitCode::kFailed, absl::StrCat("tail ", name, ": the output is incomplete"),
+        "records of the range were removed",
+        "start at --from=earliest, or see where the log begins: " + Suggest("offsets", {name}));
   }
 
  private:
@@ -202,12 +210,6 @@ class TailRun {
       topic_id_ = listed.value().topic_id();
     }
     for (const PartitionOffsets& entry : listed.value().partitions()) {
-      if (time_ms.has_value() && !entry.has_timestamp_offset()) {
-        return Fail(command_.target.ToString(),
-                    ClientError(google::rpc::UNIMPLEMENTED,
-                                "the node runs an older version, which cannot find the offset of "
-                                "--until; upgrade all nodes"));
-      }
       const auto found = parts_.find(entry.partition());
       if (found == parts_.end()) continue;
       Part& part = found->second;
@@ -363,6 +365,7 @@ class TailRun {
 
   void Take(const TailReset& event, Part& part) {
     if (part.cut.Take(event)) part.printer.Print(event, part.topic_id);
+    if (part.printer.has_gap()) with_gap_ = part.printer.partition();
   }
 
   void Take(const TailSnapshotPiece&, Part& part) {
@@ -422,6 +425,8 @@ class TailRun {
   // The time of --until, as long as its offsets are not known.
   std::optional<int64_t> awaited_ms_;
   bool offsets_listed_ = false;
+  // A partition in which records were skipped.
+  std::optional<PartitionName> with_gap_;
   std::map<uint32_t, Part> parts_;
   // Only if the command reads a whole topic.
   std::optional<GrowthWatch> growth_;

@@ -165,13 +165,22 @@ TEST_F(TailRangeTest, Until_InTheFutureEndsWhenItHasCome) {
   EXPECT_EQ(Values({"orders:0", "--until=2999-01-01T00:00:00Z", "--until-end"}), "v1\nv2\n");
 }
 
-TEST_F(TailRangeTest, Until_FailsAtANodeThatIgnoresTheTime) {
-  v1::ListOffsetsResponse answer;
-  answer.add_topics()->add_partitions()->set_partition(0);
-  SetAnswer(node_.list_offsets, answer);
-  const Output output = Run({"tail", "orders:0", "--until=1s"});
-  EXPECT_EQ(output.code, ExitCode::kFailed);
-  EXPECT_THAT(output.err, HasSubstr("older version"));
+TEST_F(TailRangeTest, RemovedRecords_FailTheCommandAfterItsOutput) {
+  AddLog({101, 102}, 104).earliest = 100;
+  AddCompactedLog();
+  for (const std::string& start : {std::string("--from=5"), "--since=" + TimeOf(5)}) {
+    for (const char* end : {"--until-end", "--until=1s", "--max=2"}) {
+      const Output output = Run({"tail", "orders:0", "-o", "raw", start, end});
+      EXPECT_EQ(output.code, ExitCode::kFailed) << start << " " << end;
+      EXPECT_EQ(output.out, "v101\nv102\n");
+      EXPECT_THAT(output.err, HasSubstr("--from=earliest"));
+    }
+  }
+  EXPECT_EQ(Run({"tail", "orders", "--from=5", "--until-end"}).code, ExitCode::kFailed);
+  for (const char* start : {"--from=earliest", "--from=100", "--last=9"}) {
+    EXPECT_EQ(Values({"orders:0", start, "--until-end"}), "v101\nv102\n");
+  }
+  EXPECT_EQ(Values({"orders:1", "--from=5", "--until-end"}), "v3\nv40\nv77\nv101\nv102\n");
 }
 
 TEST_F(TailRangeTest, Topic_AppliesStartsAndEndsToEachPartition) {
