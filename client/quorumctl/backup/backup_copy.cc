@@ -25,7 +25,6 @@
 #include "service/base/backup/manifest.h"
 #include "service/base/crc32c.h"
 #include "service/base/digest.h"
-#include "service/base/format_level.h"
 #include "service/base/log/record_image.h"
 #include "service/base/system_clock.h"
 
@@ -80,7 +79,7 @@ Result<BackupTopic> PlanTopic(const std::string& name, const BackupManifest& man
   const Topic& topic = described.value();
   BackupTopic plan{name, topic.topic_id(), topic.partitions().empty() ? topic.replica_count() : 0,
                    TopicConfig(topic.config().begin(), topic.config().end())};
-  // Older nodes keep the replication factor of the creation after a reassignment.
+  // A reassignment may have changed the replication factor of single partitions.
   for (const Topic::Partition& partition : topic.partitions()) {
     plan.replicas = std::max(plan.replicas, static_cast<uint32_t>(partition.replicas_size()));
   }
@@ -98,10 +97,10 @@ Result<BackupTopic> PlanTopic(const std::string& name, const BackupManifest& man
     plan.partitions.push_back({Offset(entry.latest_offset()), Epoch(entry.leader_epoch())});
   }
   if (offsets.value().topic_id() != plan.id || plan.partitions.size() != topic.partition_count()) {
-    return ClientError(google::rpc::ABORTED,
-                       absl::StrCat("the offsets of ", name,
-                                    " do not fit its description; it was just replaced or "
-                                    "expanded, or a node runs an older version"));
+    return ClientError(
+        google::rpc::ABORTED,
+        absl::StrCat("the offsets of ", name,
+                     " do not fit its description; it was just replaced or expanded"));
   }
   return plan;
 }
@@ -111,9 +110,6 @@ Result<BackupTopic> PlanTopic(const std::string& name, const BackupManifest& man
 void WarnOfUnconfirmedCounts(const BackupManifest& manifest, const Session& session) {
   CallOptions brief = session.Call();
   brief.timeout = std::min<Duration>(brief.timeout, std::chrono::seconds(5));
-  const Result<ClusterDescription> cluster = session.admin.DescribeCluster(brief);
-  if (cluster.ok() && !LevelAllows(cluster.value().format_level(), Feature::kAddedPartitions))
-    return;
   for (const BackupTopic& topic : manifest.topics) {
     const auto count = static_cast<uint32_t>(topic.partitions.size());
     // With a single partition, the client would first look for its leader.

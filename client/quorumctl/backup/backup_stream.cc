@@ -214,8 +214,16 @@ ExitCode BackupSource::Open(const std::string& verb, const std::vector<std::stri
   }
   if (missing.empty()) return ExitCode::kDone;
   return session.Abort(ExitCode::kNotFound, verb, "the backup has no topic " + *missing.begin(),
-                       manifest.lacks_topics ? "name the directory of an older backup with --from"
+                       manifest.lacks_topics ? "name the directory of an older backup"
                                              : "see its topics: " + Suggest("verify", {path}));
+}
+
+ExitCode BackupSource::Conclude(const std::string& verb, const std::vector<std::string>& topics,
+                                const Session& session) const {
+  if (!manifest.lacks_topics || !topics.empty()) return ExitCode::kDone;
+  return session.Abort(ExitCode::kFailed, verb + ": done only in part", "the backup lacks topics",
+                       "keep the older backups, and take the missing topics from them; to accept "
+                       "this backup, name the topics that you need");
 }
 
 }  // namespace quorum::client::quorumctl

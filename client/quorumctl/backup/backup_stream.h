@@ -50,6 +50,10 @@ struct BackupSource {
   // empty, the manifest keeps only those. The records are not verified yet.
   ExitCode Open(const std::string& verb, const std::vector<std::string>& topics,
                 const Session& session);
+  // The last step of a verb, with the arguments of Open. Fails if the verb was for all topics, and
+  // the backup lacks some.
+  ExitCode Conclude(const std::string& verb, const std::vector<std::string>& topics,
+                    const Session& session) const;
 
   std::string path;
   Staging staging;

@@ -24,9 +24,7 @@
 #include "client/quorumctl/cli/waiting.h"
 #include "client/upload.h"
 #include "service/base/backup/manifest.h"
-#include "service/base/format_level.h"
 #include "service/base/mutex.h"
-#include "service/base/topics/topic_config.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -51,7 +49,8 @@ What is restored:
   - Records keep their offsets, but each topic gets a new id, which fences the consumers and
     producers of the old topic.
   - Given a directory of backup --into, the command uses the newest backup.
-  - quorumctl verify --help describes tar files and incomplete backups.
+  - If the backup lacks topics, the others are restored, and the exit code is 1 unless you name
+    them. quorumctl verify --help describes such backups, and tar files.
 
 Failures and repeats:
   - The command stops at the first topic that fails, and keeps the earlier ones.
@@ -68,20 +67,20 @@ Replicas:
 
 Disk space:
   - A backup that cannot fit on the disks is refused before anything changes.
-  - The check for disk space counts replaced topics and garbage as free.
+  - The check for disk space counts replaced topics and garbage as free. A partition without a
+    leader frees nothing, because its size is unknown.
   - An upload waits up to two minutes, or for --timeout, for the nodes to free that space.
 
-Protection and format level:
+Protection:
   - A topic with deletion.protection=true is never replaced.
-  - A backup with that setting, or with key.partitioner=prefix, needs format level 7.
-  - The command checks the protection and the level of all topics before its first change.
+  - The command checks the protection of all topics before its first change.
   - A restored topic has the protection of its backup.
 
 Fencing tokens:
   - Fencing tokens rise above those of a replaced topic.
   - The command warns if it cannot ask all the old leaders.
   - If the old topic is deleted, unavailable or in another cluster, give its highest epoch with
-    --after-epoch. Both ways to raise the tokens need format level 3.
+    --after-epoch.
   - --after-epoch applies only when the topic is created.
 
 Consumers:
@@ -103,8 +102,6 @@ struct Restore : Command {
   std::optional<uint64_t> replace_id;
   Epoch after_epoch;
   bool force = false;
-  // Asked in advance, because older nodes would ignore the epoch.
-  uint32_t format_level = 0;
 
   void Declare(Options& options) override {
     options.Text("NAME", &names, "Topics of the backup; default: all").Utf8();
@@ -240,11 +237,6 @@ Result<std::optional<Destination>> RecognisePatiently(const Topic& topic,
 
 // An epoch above those of all partitions of `topic`, because a rewrite moves keys between them.
 Epoch EpochAbove(const Topic& topic, const Restore& command, const Session& session) {
-  const std::string warning = "the fencing tokens of " + topic.name() + " may fall, because ";
-  if (!LevelAllows(command.format_level, Feature::kRestoreAfterEpoch)) {
-    session.Warn(warning + "the format level is below 3; see quorumctl cluster upgrade");
-    return Epoch(0);
-  }
   int64_t highest = 0;
   bool certain = false;
   for (const View view : {View::kAnyNode, View::kLeader}) {
@@ -257,8 +249,10 @@ Epoch EpochAbove(const Topic& topic, const Restore& command, const Session& sess
     }
   }
   if (!certain && command.after_epoch == Epoch(0)) {
-    session.Warn(absl::StrCat(
-        warning, "not all of its leaders answer; assuming --after-epoch=", highest + kEpochMargin));
+    session.Warn(
+        absl::StrCat("the fencing tokens of ", topic.name(),
+                     " may fall, because not all of its leaders answer; assuming --after-epoch=",
+                     highest + kEpochMargin));
   }
   return std::max(command.after_epoch, Epoch(highest + kEpochMargin));
 }
@@ -304,16 +298,7 @@ Result<Destination> Prepare(const Restore& command, const CheckedTopic& checked,
   spec.after_epoch = spec.replace_topic_id.has_value()
                          ? EpochAbove(existing.value(), command, session)
                          : command.after_epoch;
-  if (LevelAllows(command.format_level, Feature::kRestoreAfterEpoch)) {
-    spec.after_epoch = std::max(spec.after_epoch, EpochAbove(backup));
-  }
-  if (spec.replace_topic_id.has_value() && existing.value().partition_count() > spec.partitions &&
-      !LevelAllows(command.format_level, Feature::kInheritedEpochs)) {
-    session.Warn(
-        "the backup has fewer partitions than the topic. Below format level 4, their fencing "
-        "tokens fall if you add them again; run quorumctl cluster upgrade first, or use quorumctl "
-        "rewrite --partitions");
-  }
+  spec.after_epoch = std::max(spec.after_epoch, EpochAbove(backup));
   spec.backup_digest = checked.digest();
   spec.allow_absent_nodes = true;
   Destination destination;
@@ -484,18 +469,9 @@ bool WouldReplace(const Restore& command, const CheckedTopic& checked, const Top
 }
 
 // The cluster refuses these topics too, but only after the earlier ones have been restored.
-std::optional<ExitCode> RefuseSettings(const Restore& command, const CheckedTopic& checked,
-                                       const Session& session) {
-  const BackupTopic& backup = checked.backup;
-  const std::string name = command.name.value_or(backup.name);
-  const auto policy = topics::ParseTopicConfig(backup.config, {}, /*segment_bytes_min=*/1);
-  const uint32_t level = policy.ok() ? LevelOf(topics::FeatureOf(*policy)) : 0;
-  // A restore that lacks a lower level keeps its earlier topics, on which scripts may rely.
-  if (level > std::max(command.format_level, kLevelOfHistory)) {
-    return session.Abort(ExitCode::kRefused, "restore " + name,
-                         absl::StrCat("its settings need format level ", level),
-                         "upgrade quorumd on all nodes, then run: quorumctl cluster upgrade");
-  }
+std::optional<ExitCode> RefuseProtected(const Restore& command, const CheckedTopic& checked,
+                                        const Session& session) {
+  const std::string name = command.name.value_or(checked.backup.name);
   if (!command.replace || command.source.manifest.topics.size() == 1) return std::nullopt;
   const Result<Topic> existing = session.admin.DescribeTopic(name, session.Call());
   if (!existing.ok() || SettingIn(existing.value().config(), "deletion.protection") != "true" ||
@@ -516,7 +492,7 @@ std::optional<ExitCode> RefuseBackupThatCannotFit(const Restore& command,
                                                   const std::vector<CheckedTopic>& topics,
                                                   const Session& session) {
   std::vector<NewReplicas> copies;
-  std::vector<PartitionQuorum> freed;
+  Deletions freed;
   for (const CheckedTopic& checked : topics) {
     const BackupTopic& backup = checked.backup;
     std::vector<NewReplicas> own;
@@ -530,12 +506,14 @@ std::optional<ExitCode> RefuseBackupThatCannotFit(const Restore& command,
     if (total < kCheckedTopicBytesMin) continue;
     const std::string name = command.name.value_or(backup.name);
     const Result<Topic> existing = session.admin.DescribeTopic(name, session.Call());
-    if (!existing.ok() && existing.error().code != google::rpc::NOT_FOUND) return std::nullopt;
+    if (!existing.ok() && existing.error().code != google::rpc::NOT_FOUND) {
+      return session.Fail(CallKind::kRead, "restore " + name, existing.error(), "quorumctl status");
+    }
     if (existing.ok()) {
       if (!WouldReplace(command, checked, existing.value())) continue;
       const std::vector<PartitionQuorum> old = SizedPartitions(name, session);
-      if (old.size() < existing.value().partition_count()) return std::nullopt;
-      freed.insert(freed.end(), old.begin(), old.end());
+      freed.has_unknown_sizes |= old.size() < existing.value().partition_count();
+      freed.partitions.insert(freed.partitions.end(), old.begin(), old.end());
     }
     copies.insert(copies.end(), own.begin(), own.end());
   }
@@ -552,16 +530,8 @@ ExitCode Restore::Run(Session& session) {
     if (!digests.has_value()) return ExitCode::kFailed;
     checked.push_back({topic, *std::move(digests)});
   }
-  const Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
-  if (!cluster.ok())
-    return session.Fail(CallKind::kRead, "restore", cluster.error(), "quorumctl status");
-  format_level = cluster.value().format_level();
-  if (after_epoch > Epoch(0) && !LevelAllows(format_level, Feature::kRestoreAfterEpoch)) {
-    return session.Abort(ExitCode::kRefused, "restore", "--after-epoch needs format level 3",
-                         "upgrade quorumd on all nodes, then run: quorumctl cluster upgrade");
-  }
   for (const CheckedTopic& topic : checked) {
-    if (const auto code = RefuseSettings(*this, topic, session)) return *code;
+    if (const auto code = RefuseProtected(*this, topic, session)) return *code;
   }
   if (const auto code = force ? std::nullopt : RefuseBackupThatCannotFit(*this, checked, session))
     return *code;
@@ -569,7 +539,7 @@ ExitCode Restore::Run(Session& session) {
     const ExitCode code = RestoreTopic(*this, topic, session);
     if (code != ExitCode::kDone) return code;
   }
-  return ExitCode::kDone;
+  return source.Conclude("restore", names, session);
 }
 
 const Verb<Restore> kRestore("restore", kRestoreHelp);

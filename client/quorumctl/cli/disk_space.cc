@@ -33,27 +33,30 @@ bool Fits(const Space& space, const NewReplicas& replicas) {
 }
 
 // The nodes among which the controller is assumed to spread the replicas. It avoids full ones.
+// Empty if there are too few nodes, which the controller refuses itself.
 std::vector<int32_t> LikelyTakers(const NodeSpace& space, const NewReplicas& replicas) {
-  std::vector<int32_t> all;
+  size_t all = 0;
+  std::vector<int32_t> live;
   std::vector<int32_t> with_space;
   for (const auto& [node, its] : space) {
     if (replicas.not_on.count(node) > 0) continue;
-    all.push_back(node);
+    ++all;
+    if (its.is_down) continue;
+    live.push_back(node);
     if (Fits(its, replicas)) with_space.push_back(node);
   }
-  return with_space.size() >= replicas.elsewhere ? with_space : all;
+  if (all < replicas.elsewhere) return {};
+  return with_space.size() >= replicas.elsewhere ? with_space : live;
 }
 
 }  // namespace
 
 Space SpaceOf(const v1::DescribeNodeResponse::Disk& disk) {
   Space space;
-  if (!disk.has_garbage_bytes() || disk.size_bytes() == 0) return space;
+  if (disk.size_bytes() == 0) return space;
   space.bytes = static_cast<double>(disk.free_bytes() + disk.garbage_bytes()) -
                 static_cast<double>(disk.low_water_bytes());
-  if (disk.has_compaction_reserve_bytes()) {
-    space.largest_compacted = static_cast<double>(disk.compaction_reserve_bytes());
-  }
+  space.largest_compacted = static_cast<double>(disk.compaction_reserve_bytes());
   return space;
 }
 
@@ -108,9 +111,9 @@ std::string FindLackOfSpace(const NodeSpace& space, const std::vector<NewReplica
     };
     for (const int32_t node : one.on) add(node, 1);
     const std::vector<int32_t> takers = LikelyTakers(space, one);
-    // The controller refuses this itself.
-    if (takers.size() < one.elsewhere || one.elsewhere == 0) continue;
-    const double share = static_cast<double>(one.elsewhere) / static_cast<double>(takers.size());
+    if (takers.empty() || one.elsewhere == 0) continue;
+    const double share =
+        std::min(1.0, static_cast<double>(one.elsewhere) / static_cast<double>(takers.size()));
     for (const int32_t node : takers) add(node, Fits(space.at(node), one) ? share : 1);
   }
   for (const auto& [node, need] : needs) {
@@ -158,26 +161,26 @@ std::vector<NewReplicas> ReplicasLeaving(const std::set<int32_t>& nodes, const S
 
 std::optional<ExitCode> RefuseLackOfSpace(const std::string& what,
                                           const std::vector<NewReplicas>& replicas,
-                                          const Session& session,
-                                          const std::vector<PartitionQuorum>& freed) {
+                                          const Session& session, const Deletions& freed) {
   double largest_share = 0;
   for (const NewReplicas& one : replicas) {
     if (!one.on.empty() || one.elsewhere > 0) largest_share += one.bytes;
   }
   // So little endangers no disk.
   if (largest_share < kMebibyte) return std::nullopt;
-  const Result<ClusterDescription> cluster = session.admin.DescribeCluster(BriefCall(session));
-  if (!cluster.ok()) return std::nullopt;
+  const Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
+  if (!cluster.ok())
+    return session.Fail(CallKind::kRead, what, cluster.error(), "quorumctl status");
   NodeSpace space;
   for (const ClusterDescription::Node& node : cluster.value().nodes()) {
-    if (!node.draining()) space[node.node_id()] = Space();
+    if (!node.draining()) space[node.node_id()].is_down = node.has_live() && !node.live();
   }
   std::map<int32_t, double> stored_shares;
   for (const v1::DescribeNodeResponse& report : ReportsOfNodes(cluster.value(), session)) {
     stored_shares[report.node_id()] = StoredShareOf(report.disk());
     if (space.count(report.node_id()) == 0) continue;
     space[report.node_id()] = SpaceOf(report.disk());
-    space[report.node_id()].bytes += FreedBytes(report, freed);
+    space[report.node_id()].bytes += FreedBytes(report, freed.partitions);
   }
   std::vector<NewReplicas> stored = replicas;
   for (NewReplicas& one : stored) {
@@ -193,7 +196,10 @@ std::optional<ExitCode> RefuseLackOfSpace(const std::string& what,
   const bool may_be_compressed = std::any_of(replicas.begin(), replicas.end(), copies_log);
   return session.Abort(
       ExitCode::kRefused, what,
-      absl::StrCat(why, may_be_compressed ? "; a compressed log may need less" : ""),
+      absl::StrCat(why, may_be_compressed ? "; a compressed log may need less" : "",
+                   freed.has_unknown_sizes
+                       ? "; the sizes of some replaced partitions are unknown, so they free nothing"
+                       : ""),
       "nothing was changed; enlarge the disks or delete topics, or skip the check "
       "with --force");
 }

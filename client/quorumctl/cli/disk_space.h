@@ -2,7 +2,7 @@
 // below its low-water mark rejects appends to all topics.
 //
 // The check refuses only what clearly cannot fit. Garbage (deleted records whose files still exist)
-// counts as free, and a node that does not report its disk has unlimited space.
+// counts as free, and a live node that does not report its disk has unlimited space.
 //
 // Thread: the main thread.
 
@@ -26,6 +26,8 @@ struct Space {
   double bytes = std::numeric_limits<double>::infinity();
   // The mark includes this size of its largest compacted partition, so a larger one raises it.
   double largest_compacted = std::numeric_limits<double>::infinity();
+  // The controller gives such a node a replica only if the live ones are too few.
+  bool is_down = false;
 };
 // By node id.
 using NodeSpace = std::map<int32_t, Space>;
@@ -43,7 +45,14 @@ struct NewReplicas {
   std::optional<int32_t> from = std::nullopt;
 };
 
-// Unlimited without a report, or for a node that does not report its garbage bytes.
+// The partitions that are deleted before the new replicas are made.
+struct Deletions {
+  std::vector<PartitionQuorum> partitions = {};
+  // There are further ones, which count as empty.
+  bool has_unknown_sizes = false;
+};
+
+// Unlimited if the node could not measure its disk.
 Space SpaceOf(const v1::DescribeNodeResponse::Disk& disk);
 // The part of its replicas' plain bytes that the node stores; at most 1.
 double StoredShareOf(const v1::DescribeNodeResponse::Disk& disk);
@@ -72,7 +81,6 @@ std::vector<NewReplicas> ReplicasLeaving(const std::set<int32_t>& nodes, const S
 // returns the exit code.
 std::optional<ExitCode> RefuseLackOfSpace(const std::string& what,
                                           const std::vector<NewReplicas>& replicas,
-                                          const Session& session,
-                                          const std::vector<PartitionQuorum>& freed = {});
+                                          const Session& session, const Deletions& freed = {});
 
 }  // namespace quorum::client::quorumctl

@@ -261,21 +261,17 @@ absl::StatusOr<BackupManifest> ParseManifest(absl::string_view text) {
 
 std::string FormatManifest(const BackupManifest& manifest) {
   std::string topics;
-  int version = 1;
   for (const BackupTopic& topic : manifest.topics) {
     absl::StrAppend(&topics, "topic name=", topic.name, " id=", topic.id,
                     " replicas=", topic.replicas, "\nconfig");
     for (const auto& [name, value] : topic.config) absl::StrAppend(&topics, " ", name, "=", value);
     topics += "\n";
-    for (const BackupPartition& partition : topic.partitions) {
-      topics += LinesOfPartition(partition);
-      if (!partition.earlier.empty()) version = 2;
-    }
+    for (const BackupPartition& partition : topic.partitions) topics += LinesOfPartition(partition);
   }
   const char* scope = manifest.lacks_topics ? " topics=readable" : " topics=all";
-  std::string text = absl::StrCat(
-      kManifestMagic, version, " cluster=", absl::BytesToHexString(manifest.cluster_id),
-      manifest.all ? scope : "", manifest.stale ? " ends=stale\n" : "\n", topics);
+  std::string text =
+      absl::StrCat(kManifestMagic, "2 cluster=", absl::BytesToHexString(manifest.cluster_id),
+                   manifest.all ? scope : "", manifest.stale ? " ends=stale\n" : "\n", topics);
   absl::StrAppend(&text, SealOf(DigestOf(text)), "\n");
   return text;
 }

@@ -10,8 +10,8 @@
 //
 // A partition's records are in one or more files, its parts. Here the first partition has a part
 // from an earlier backup. The second one is not complete yet. The last line is the digest of all
-// lines before it, each with a line feed as its end. A manifest without a line `earlier` has
-// version 1, so that older programs can restore it.
+// lines before it, each with a line feed as its end. Version 1, which is only read, has no
+// line `earlier`.
 //
 // Thread: plain values and pure functions.
 

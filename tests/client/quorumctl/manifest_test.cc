@@ -35,12 +35,16 @@ std::string ManifestOutcome(const std::string& text) {
   return manifest.ok() ? FormatManifest(*manifest) : std::string(manifest.status().message());
 }
 
-TEST(ManifestTest, OnlyEarlierPartsNeedVersion2) {
+TEST(ManifestTest, Version2IsWritten_AndVersion1IsRead) {
   for (const size_t parts : {size_t{0}, size_t{1}, kEarlierPartsMax}) {
     const std::string text = FormatManifest(ManifestWithParts(parts));
-    EXPECT_THAT(text, ::testing::HasSubstr(parts == 0 ? "version=1 " : "version=2 "));
+    EXPECT_THAT(text, ::testing::HasSubstr("version=2 "));
     EXPECT_EQ(ManifestOutcome(text), text);
   }
+  const std::string good = FormatManifest(ManifestWithParts(0));
+  const std::string body =
+      absl::StrReplaceAll(good.substr(0, good.rfind("sha256=")), {{"version=2", "version=1"}});
+  EXPECT_EQ(ManifestOutcome(absl::StrCat(body, "sha256=", DigestOf(body).ToHex(), "\n")), good);
 }
 
 TEST(ManifestTest, LineEndsAndMarksOfEditorsDoNotCount) {

@@ -284,6 +284,16 @@ TEST_F(QuorumctlTest, Read_EndsAtTheWatermarkOfTheFirstAnswer) {
   EXPECT_EQ(node_.read.requests()[1].topic_id(), 17u);
 }
 
+TEST_F(QuorumctlTest, Read_AcceptsAStaleReplicaOnlyOnRequest) {
+  node_.read.Always(Says("next_offset: 0 high_watermark: 0"));
+  ASSERT_EQ(Run({"read", "orders:0"}).code, ExitCode::kDone);
+  EXPECT_FALSE(node_.read.requests().back().stale_ok());
+  EXPECT_FALSE(node_.read.requests().back().has_min_offset());
+  ASSERT_EQ(Run({"read", "orders:0", "--stale-ok"}).code, ExitCode::kDone);
+  EXPECT_TRUE(node_.read.requests().back().stale_ok());
+  EXPECT_FALSE(node_.read.requests().back().linearizable());
+}
+
 TEST_F(QuorumctlTest, Changes_SendTheirOptions) {
   node_.upgrade_cluster.Then(Says("format_level: 1"));
   ASSERT_EQ(Run({"cluster", "upgrade", "--without=4", "-ojson"}).out, "{\"formatLevel\":1}\n");
@@ -354,7 +364,6 @@ class BackupTest : public QuorumctlTest {
 };
 
 TEST_F(BackupTest, WarnsUnlessTheNodeConfirmsThePartitionCount) {
-  node_.describe_cluster.Always(Says("cluster_id: 'test' format_level: 3"));
   for (const bool confirmed : {true, false}) {
     std::filesystem::remove_all(folder_);
     node_.list_offsets.Then(Says(kOffsets));
@@ -416,6 +425,29 @@ TEST_F(BackupTest, DamagedRecords_AreNotRestored) {
   ExpectUnusable("cannot open");
 }
 
+TEST_F(BackupTest, Replace_ChecksTheSpaceAlsoIfTheOldTopicHasNoLeader) {
+  BackUp({Batch(9, "k", std::string(size_t{2} << 20, 'v')) + "next_offset: 10"});
+  node_.describe_cluster.Always(
+      Says("nodes { node_id: 1 live: true } nodes { node_id: 2 live: false }"));
+  node_.describe_quorum.Always(Says("topics { partitions { partition: 0 error { code: 14 } } }"));
+  Fail(node_.create_topic, {google::rpc::FAILED_PRECONDITION, "NOT_ENOUGH_NODES"});
+  const auto replace = [this](int free_mebibytes, const std::string& option) {
+    node_.describe_node.Always(Says(absl::StrCat(
+        "node_id: 1 disk { size_bytes: 9000000 free_bytes: ", free_mebibytes << 20, "}")));
+    return Run({"restore", "--from=" + folder_, "--replace", "--direct", option});
+  };
+  // The node that is down has no say, whether or not it gets a replica.
+  for (const char* replicas : {"--replicas=1", "--replicas=2"}) {
+    const Output output = replace(1, replicas);
+    EXPECT_EQ(output.code, ExitCode::kRefused);
+    EXPECT_THAT(output.err, HasSubstr("sizes of some replaced partitions are unknown"));
+  }
+  EXPECT_EQ(node_.create_topic.requests().size(), 0u);
+  replace(3, "--replicas=1");
+  replace(1, "--force");
+  EXPECT_EQ(node_.create_topic.requests().size(), 2u);
+}
+
 TEST_F(BackupTest, BadManifest_IsNotRestored) {
   BackUp({first_, last_});
   const std::string good = Get("manifest");
@@ -424,7 +456,7 @@ TEST_F(BackupTest, BadManifest_IsNotRestored) {
   Put("manifest", good.substr(0, 40));
   ExpectUnusable("is damaged");
   const std::vector<std::array<std::string, 3>> edits = {
-      {"version=1", "version=3", "newer"},         {"end=10", "end=-1", "line 4"},
+      {"version=2", "version=3", "newer"},         {"end=10", "end=-1", "line 4"},
       {"end=10", "end=5", "records is malformed"}, {"id=17", "id=../x", "line 2"},
       {"topic name", "partition name", "line 2"},  {"partition", "config", "without partitions"}};
   for (const auto& [from, to, why] : edits) {

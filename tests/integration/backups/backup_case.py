@@ -79,7 +79,7 @@ class BackupCase(unittest.TestCase):
 
     def histories(self, topic: str) -> dict[str, int]:
         """A hash of each key's records, in their order and without their partition."""
-        process = self.spawn(f"tail {topic} --until-end --linearizable -o json",
+        process = self.spawn(f"tail {topic} --until-end -o json",
                              stdout=subprocess.PIPE)
         assert process.stdout
         hashes: dict[str, int] = {}

@@ -58,7 +58,12 @@ class ChangingClusterTest(BackupCase):
         for target in ("--to=saved", "--into=series --keep=1"):
             self.assertRegex(self.ctl(f"backup --all {target} --timeout=4s", code=4),
                              r"scratch is left out: .*scratch:\d")
-        self.assertIn("lacks topics", self.outputs("verify series")[1])
+        for command, result in (("verify series", b"verified orders"),
+                                ("restore --all --from=series --replace", b"restored orders")):
+            out, err = self.outputs(command, code=1)
+            self.assertIn(result, out)
+            self.assertIn("lacks topics", err)
+        self.assertIn("verified orders", self.ctl("verify series orders"))
         self.assertIn("older backup", self.ctl("restore scratch --from=series", code=3))
         self.ctl("restore orders --from=saved --as=copy --replicas=1")
         self.assertEqual(self.histories("copy"), self.histories("orders"))
@@ -93,10 +98,13 @@ class ChangingClusterTest(BackupCase):
     def test_the_last_node_saves_its_replica(self) -> None:
         self.ctl("topic create t --replicas=3")
         self.fill("t", 20)
-        self.ctl(f"read t:0 --linearizable --direct --bootstrap={self.cluster.addresses[1]}")
+        self.ctl(f"read t:0 --direct --bootstrap={self.cluster.addresses[1]}")
         self.cluster.kill(2)
         self.cluster.kill(3)
         self.assertIn("--stale-ok", self.ctl("backup t --to=saved --timeout=4s", code=4))
+        for verb in ("read t:0", "tail t:0 --until-end"):
+            self.assertIn("--stale-ok", self.ctl(f"{verb} --timeout=4s", code=4))
+            self.assertEqual(len(self.ctl(f"{verb} --stale-ok").splitlines()), 20)
         self.assertIn("may be old", self.outputs("backup --all --to=saved --stale-ok")[1])
         self.cluster.start()
         self.assertIn("may be old", self.outputs("restore t --from=saved --as=c --replicas=1")[1])

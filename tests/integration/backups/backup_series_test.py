@@ -1,22 +1,18 @@
 """A series of frequent backups lasts: its newest backup does not grow with the number of runs.
 
-usage: backup_series_test.py QUORUMD QUORUMCTL [OLD_QUORUMCTL]
-
-With OLD_QUORUMCTL, of an earlier release, that program begins a series, and QUORUMCTL continues it.
+usage: backup_series_test.py QUORUMD QUORUMCTL
 """
 
 import contextlib
 import fcntl
 import os
 import subprocess
-import sys
 from pathlib import Path
 
 import case_report
 from backup_case import BackupCase
 from local_cluster import wait_until
 
-OLD_QUORUMCTL = [os.path.abspath(path) for path in sys.argv[3:]]
 RUNS = 24
 PARTITIONS = 2
 # Of one partition. Without merging, each run adds one.
@@ -36,7 +32,7 @@ class SeriesCase(BackupCase):
         self.saved = {}
 
     def records(self, topic):
-        printed = self.ctl(f"tail {topic} --until-end --linearizable -o json-text")
+        printed = self.ctl(f"tail {topic} --until-end -o json-text")
         return sorted(printed.replace(f'"{topic}"', '""').replace(FILLER, "...").splitlines())
 
     def write(self):
@@ -140,22 +136,6 @@ class ReaderTest(SeriesCase):
             self.back_up("--keep=1")
             self.assertNotIn(read, self.names())
         self.assertEqual(self.records("copy"), self.saved[read])
-
-
-if OLD_QUORUMCTL:
-
-    class SeriesOfOldReleaseTest(SeriesCase):
-        def test_its_many_files_are_merged(self):
-            for _ in range(2 * FILES_MAX):
-                self.write()
-                subprocess.run([*OLD_QUORUMCTL, "backup", "--all", f"--into={self.series}",
-                                "--keep=1", f"--bootstrap={self.cluster.addresses[1]}"],
-                               check=True, stdout=subprocess.DEVNULL)
-            self.note_new_backups()
-            self.write()
-            self.assertIn("from the base", self.back_up("--keep=2"))
-            self.check_newest_is_small()
-            self.check_all_restore()
 
 
 if __name__ == "__main__":
