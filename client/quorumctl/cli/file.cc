@@ -57,7 +57,7 @@ Result<File> File::Open(const std::string& path, Mode mode) {
   if (mode != Mode::kFolder && !S_ISREG(facts.st_mode)) {
     return Cannot("open", path, "it is not a regular file");
   }
-  // The file may be left from an older version. Some file systems have no modes, so a failure is
+  // The file may have existed before. Some file systems have no modes, so a failure is
   // ignored.
   if (hidden && (facts.st_mode & kAccessOfOthers) != 0) fchmod(file.descriptor_, 0600);
   file.size_ = static_cast<uint64_t>(facts.st_size);

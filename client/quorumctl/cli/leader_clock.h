@@ -13,8 +13,8 @@
 
 namespace quorum::client::quorumctl {
 
-// The clock when the leader described its quorum, in milliseconds since 1970. Every release tells
-// it, as the time and the age of each voter's last fetch. Empty if no leader has answered.
+// The clock when the leader described its quorum, in milliseconds since 1970. It is the sum of
+// the time and the age of a voter's last fetch. Empty if no leader has answered.
 inline std::optional<int64_t> LeaderClockMs(const PartitionQuorum& quorum) {
   using google::protobuf::util::TimeUtil;
   if (quorum.has_error() || quorum.stale()) return std::nullopt;

@@ -12,8 +12,6 @@
 #include "absl/strings/str_join.h"
 #include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/cli/waiting.h"
-#include "service/base/system_clock.h"
-#include "service/base/tls/certificate.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -54,15 +52,9 @@ NodeClients ClientsOfLiveNodes(const ClusterDescription& cluster, const Session&
 }
 
 void WarnOfExpiry(const Result<v1::DescribeCallerResponse>& view, const Session& session) {
-  if (!view.ok() || !view.value().has_certificate_expire_time()) return;
+  if (!view.ok() || !view.value().has_due_certificate_expire_time()) return;
   const v1::DescribeCallerResponse& node = view.value();
-  int64_t end_ms = 1000 * node.due_certificate_expire_time().seconds();
-  if (!node.has_due_certificate_expire_time()) {
-    // A node of 0.2.0 tells only of the certificate that ends first.
-    end_ms = 1000 * node.certificate_expire_time().seconds();
-    const tls::Validity first = {1000 * node.certificate_start_time().seconds(), end_ms};
-    if (!first.IsDue(SystemClock().WallTimeMs())) return;
-  }
+  const int64_t end_ms = 1000 * node.due_certificate_expire_time().seconds();
   session.Warn(absl::StrCat("a certificate of node ", node.node_id(), " ", ExpiryText(end_ms),
                             "; renew it, for example with quorumctl certs node --renew"));
 }
@@ -133,8 +125,7 @@ std::vector<v1::DescribeNodeResponse> ReportsOfNodes(const ClusterDescription& c
 
 bool MayHideTopics(const Session& session) {
   const auto view = session.admin.DescribeCaller(session.Call());
-  // A node without that method has no ACLs.
-  return view.ok() ? !SeesAllTopics(view.value()) : view.error().code != google::rpc::UNIMPLEMENTED;
+  return !view.ok() || !SeesAllTopics(view.value());
 }
 
 void WarnOfHiddenTopics(const Session& session) {

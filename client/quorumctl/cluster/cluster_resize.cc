@@ -194,9 +194,10 @@ class Resizing {
     for (const int32_t node : plan.undrain) {
       if (auto error = Mark(node, Drain::kCancel)) return Failed(CallKind::kChange, *error);
     }
-    // The first call marks all nodes. Only an older controller needs the others.
-    for (const int32_t node : plan.drain) {
-      if (auto error = Mark(node, drain)) return Failed(CallKind::kChange, *error);
+    if (!plan.drain.empty()) {
+      // The call also marks all higher nodes.
+      const int32_t lowest = *std::min_element(plan.drain.begin(), plan.drain.end());
+      if (auto error = Mark(lowest, drain)) return Failed(CallKind::kChange, *error);
     }
     return {{}, plan.left.empty() ? "the controller has not confirmed the change yet" : plan.left};
   }

@@ -58,7 +58,7 @@ std::map<int32_t, Response> AskNodesForKeys(const Request& request, const NodeOf
   const auto keep = [&](const Result<Response>& got) {
     if (got.ok() && node_of(got.value()) != 0) answers[node_of(got.value())] = got.value();
   };
-  // One node is enough to learn of a missing role or an older version.
+  // One node is enough to learn of a missing role.
   Waiter<Result<Response>> first;
   AskOnceForKeys<Response>(session.client, request, &first);
   keep(first.Take());

@@ -72,8 +72,6 @@ std::pair<PeerStopState, bool> AskNeighbour(const std::shared_ptr<grpc::Channel>
     request.set_service(name);
     HealthCheckResponse response;
     const grpc::Status status = Health::NewStub(channel)->Check(&context, request, &response);
-    // An older version does not know the name.
-    if (status.error_code() == grpc::StatusCode::NOT_FOUND) continue;
     if (!status.ok()) return {PeerStopState::kDown, unauthorized};
     const bool serving = response.status() == HealthCheckResponse::SERVING;
     if (stage == PeerStopState::kStays) unauthorized = serving;
@@ -169,9 +167,8 @@ NoticeResult CallStopNotice(const ClusterDescription& cluster, const std::string
   const auto stub = v1::AdminService::NewStub(channel);
   const grpc::StatusCode code = stub->SetStopNotice(&context, request, &response).error_code();
   if (code == grpc::StatusCode::OK) return NoticeResult::kYes;
-  if (code == grpc::StatusCode::PERMISSION_DENIED) return NoticeResult::kDenied;
-  return code == grpc::StatusCode::UNIMPLEMENTED ? NoticeResult::kUnsupported
-                                                 : NoticeResult::kSilent;
+  return code == grpc::StatusCode::PERMISSION_DENIED ? NoticeResult::kDenied
+                                                     : NoticeResult::kSilent;
 }
 
 }  // namespace quorum::client::quorumctl

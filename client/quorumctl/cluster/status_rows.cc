@@ -82,12 +82,7 @@ std::string WeaknessOf(v1::Soundness soundness) {
 }
 
 bool IsSound(const v1::DescribeQuorumResponse::ReplicaState& voter) {
-  if (voter.soundness() != v1::SOUNDNESS_UNSPECIFIED) {
-    return voter.soundness() == v1::SOUNDNESS_SOUND;
-  }
-  // A leader of an earlier version does not judge its voters.
-  return voter.has_log_end_offset() && voter.last_fetch_age().seconds() < kSilenceMaxSeconds &&
-         !voter.refilling() && !voter.has_loading_snapshot();
+  return voter.soundness() == v1::SOUNDNESS_SOUND;
 }
 
 Result<std::vector<StatusRow>> ReadRows(const Admin& admin, const std::optional<std::string>& topic,

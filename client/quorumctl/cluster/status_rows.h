@@ -46,8 +46,6 @@ struct StatusRow {
 
 // A voter that lacks up to this many records is not behind: some records are always on their way.
 inline constexpr int64_t kLagMax = 1000;
-// If its leader does not judge it, a voter counts as missing after this silence.
-inline constexpr int64_t kSilenceMaxSeconds = 3;
 
 // "(no-room)" for a replica that its leader hears and cannot rely on; empty for any other.
 std::string WeaknessOf(v1::Soundness soundness);
@@ -76,7 +74,7 @@ inline bool HasLeaderless(const std::vector<StatusRow>& rows) {
 
 // The logs and snapshots of a topic, counted on the leader of each partition.
 struct TopicSize {
-  // Empty if a partition reports no size: it has no leader, or one of an older version.
+  // Empty if a partition reports no size: it has no leader.
   std::optional<uint64_t> bytes;
   bool estimated = false;
 

@@ -93,13 +93,8 @@ constexpr size_t kConsoleBytesMax = 300;
 
 std::string ConsoleValue(Json value) { return Line(Json{{"value", std::move(value)}}); }
 
-std::string ConsoleReason(const Error& error) {
-  return error.code == google::rpc::UNIMPLEMENTED ? "This node's version does not report this."
-                                                  : WhyLine(error);
-}
-
 std::string ConsoleFailure(const Error& error) {
-  return Line(Json{{"error", ConsoleReason(error)}, {"denied", IsDenial(error)}});
+  return Line(Json{{"error", WhyLine(error)}, {"denied", IsDenial(error)}});
 }
 
 std::string ConsoleMistake(const char* why) { return Line(Json{{"error", why}}); }
@@ -144,7 +139,7 @@ std::string ConsoleState(const Console& command, const Survey& survey) {
       any_report = true;
     } else {
       entry["error"] = node.error.has_value()
-                           ? ConsoleReason(*node.error)
+                           ? WhyLine(*node.error)
                            : "With --direct, only the --bootstrap nodes are queried.";
     }
     nodes.push_back(std::move(entry));
@@ -270,7 +265,7 @@ ExitCode Console::Run(Session& session) {
   // A wrong address or a missing ACL entry is reported in the terminal.
   const auto first = session.admin.DescribeNode(/*with_details=*/false, session.Call());
   session.ClearProgress();
-  if (!first.ok() && first.error().code != google::rpc::UNIMPLEMENTED) {
+  if (!first.ok()) {
     return session.Fail(CallKind::kRead, "console", first.error(), "quorumctl doctor");
   }
   const CallOptions call{session.wait_limit.value_or(kConsoleCallTime), nullptr};

@@ -257,21 +257,19 @@ class BenchLoad {
   Producer producer_;
 };
 
-TopicSpec BenchTopic(const Bench& command, const ClusterDescription& cluster) {
+TopicSpec BenchTopic(const Bench& command) {
   uint64_t number = 0;
   CHECK_EQ(RAND_bytes(reinterpret_cast<unsigned char*>(&number), sizeof(number)), 1);
   TopicSpec spec{absl::StrCat(command.prefix, absl::Hex(number, absl::kZeroPad16)),
                  command.partitions, command.replicas};
   // A long run must not fill the disks, and a killed one must not leave its records for long.
-  if (cluster.format_level() > 0) {
-    constexpr uint64_t kMebibyte = 1 << 20;
-    const std::string bytes =
-        absl::StrCat(std::min<uint64_t>(512 * kMebibyte / command.partitions, 64 * kMebibyte));
-    spec.config = {{"cleanup.policy", "delete"},
-                   {"retention.bytes", bytes},
-                   {"retention.ms", "600000"},
-                   {"segment.bytes", bytes}};
-  }
+  constexpr uint64_t kMebibyte = 1 << 20;
+  const std::string bytes =
+      absl::StrCat(std::min<uint64_t>(512 * kMebibyte / command.partitions, 64 * kMebibyte));
+  spec.config = {{"cleanup.policy", "delete"},
+                 {"retention.bytes", bytes},
+                 {"retention.ms", "600000"},
+                 {"segment.bytes", bytes}};
   return spec;
 }
 
@@ -335,10 +333,7 @@ void TellBenchResult(const Bench& command, const Topic& topic, const BenchResult
 }
 
 ExitCode Bench::Run(Session& session) {
-  const Result<ClusterDescription> cluster = session.admin.DescribeCluster(session.Call());
-  if (!cluster.ok())
-    return session.Fail(CallKind::kRead, "bench", cluster.error(), "quorumctl doctor");
-  const TopicSpec spec = BenchTopic(*this, cluster.value());
+  const TopicSpec spec = BenchTopic(*this);
   // The load polls for the signal, so there is nothing to wake.
   text::StreamSource unread(session.streams.in);
   const StopSignals signals(unread);

@@ -21,7 +21,7 @@ constexpr double kKeyLimitNear = 0.8;
 constexpr size_t kFullLeaseTopicsMax = 10;
 constexpr char kKeysHeading[] = "Keys do not fit the memory";
 
-// Adds the partitions that do not fit, or else the largest topic. An older node reports neither.
+// Adds the partitions that do not fit, or else the largest topic.
 void NameKeyTopic(const v1::DescribeNodeResponse::KeyTables& tables, Finding* finding) {
   std::string name;
   uint64_t most = 0;
@@ -116,7 +116,7 @@ void CheckHistories(const Survey& survey, Findings* found) {
   const auto rough = [](int64_t ms) { return RoughTime(static_cast<double>(ms) / 1000); };
   for (const ShortHistory& history : survey.short_histories) {
     const std::string& topic = history.partitions.front().topic;
-    AddFinding(found, Severity::kNote, "room",
+    AddFinding(found, Severity::kWarning, "room",
                absl::StrCat("the history of ", topic, " reaches back ", rough(history.reach_ms),
                             " instead of ", rough(history.wanted_ms),
                             ", because its log has reached history.bytes"))

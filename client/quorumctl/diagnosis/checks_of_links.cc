@@ -72,7 +72,6 @@ void AddCutPair(const LinkStates& links, int32_t caller, int32_t callee, Finding
 // Why the node has no report, although it is not at fault. Empty if it has one, or is at fault.
 std::string WhyUnreported(const Survey& survey, const SurveyedNode& node) {
   if (node.report.has_value()) return "";
-  if (node.IsOfEarlierRelease()) return "an older version does not report them";
   if (node.error.has_value() && IsDenial(*node.error)) return "that needs the observe role";
   if (node.error.has_value() && node.error->origin == Error::Origin::kServer) {
     return node.error->ToString();
@@ -109,7 +108,7 @@ void AddSilent(const Survey& survey, const SurveyedNode& node, Findings* found) 
 }  // namespace
 
 bool SeemsToRun(const Survey& survey, const SurveyedNode& node) {
-  if (node.report.has_value() || node.IsOfEarlierRelease()) return true;
+  if (node.report.has_value()) return true;
   if (node.error.has_value() && node.error->origin == Error::Origin::kServer) return true;
   bool missed = false;
   for (const SurveyedNode& other : survey.nodes) {

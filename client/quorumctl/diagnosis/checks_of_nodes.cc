@@ -38,8 +38,6 @@ constexpr int64_t kHangingSyncSeconds = 2;
 
 // A certificate that is due for renewal is critical for this time before its end.
 constexpr double kCertificateEndsSeconds = 2 * 86400;
-// A node of 0.2.0 reports no start. With this lifetime, the warning comes a week before the end.
-constexpr int64_t kAssumedLifetimeSeconds = int64_t{35} * 86400;
 
 // The lower one of an even number. `values` is not empty.
 double MiddleValue(std::vector<double> values) {
@@ -164,8 +162,7 @@ Finding* AddExpiry(const std::string& holder, const std::string& file, tls::Vali
 void CheckCertificatesOf(const SurveyedNode& node, int64_t now_ms, Findings* found) {
   for (const auto& certificate : node.report->certificates()) {
     const int64_t end = certificate.expire_time().seconds();
-    const int64_t start = certificate.has_start_time() ? certificate.start_time().seconds()
-                                                       : end - kAssumedLifetimeSeconds;
+    const int64_t start = certificate.start_time().seconds();
     Finding* const finding = AddExpiry(NodesNamed({node.entry.node_id()}), certificate.file(),
                                        {1000 * start, 1000 * end}, now_ms, found);
     if (finding == nullptr) continue;

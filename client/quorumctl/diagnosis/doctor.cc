@@ -38,7 +38,7 @@ Examples:
 
 Checks:
   - The checks cover nodes, versions, clock skew, fsync latency, free space, links in both
-    directions, racks, partitions and certificates.
+    directions, racks, partitions, certificates, and histories that history.bytes ends early.
   - The command is read-only, and needs the observe role.
   - If a problem may be transient, the command rechecks after 3.5 s, to ignore leader elections.
   - Behind mapped ports, list every node in --bootstrap.

@@ -123,7 +123,7 @@ std::string PlanText(const RecoveryPlan& plan, const std::string& path) {
       "Acknowledged records at or above LOST FROM may be lost, and other records ",
       "may have their offsets.\nThe log is kept up to KEPT END, but its records from LOST FROM on ",
       "may never have been acknowledged.\n",
-      "Readers that send last_epoch are told of a loss, as those of this release do.\n",
+      "Readers that send last_epoch are told of a loss, as those of the libraries are.\n",
       "A reader with a bare offset above LOST FROM is not told, and must read the log again.\n");
   if (plan.partitions.front().partition == kMetadataPartition) {
     absl::StrAppend(&text,

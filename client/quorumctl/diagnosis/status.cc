@@ -109,10 +109,6 @@ void AskOtherNodes(const StatusCommand& command, const Session& session, Look* l
   SurveyOptions options;
   options.timeout = std::min(options.timeout, session.timeout);
   options.topic = command.topic;
-  // The first release does not say which nodes it reaches.
-  const auto report =
-      session.admin.DescribeNode(/*with_details=*/false, {options.timeout, nullptr});
-  if (!report.ok() && report.error().code == google::rpc::UNIMPLEMENTED) return;
   Survey survey = Surveyor(session.options).Take(options);
   CheckLinks(survey, &look->cuts);
   AddLeaders(std::move(survey.partitions), &look->rows);

@@ -113,7 +113,7 @@ std::vector<const SurveyedNode*> BestConnected(const Survey& survey) {
   std::vector<const SurveyedNode*> nodes;
   for (const SurveyedNode& node : survey.nodes) {
     const bool denied = node.error.has_value() && IsDenial(*node.error);
-    if (node.report.has_value() || node.IsOfEarlierRelease() || denied) nodes.push_back(&node);
+    if (node.report.has_value() || denied) nodes.push_back(&node);
   }
   std::stable_sort(nodes.begin(), nodes.end(), [](const SurveyedNode* a, const SurveyedNode* b) {
     return ReachedBy(*a).size() > ReachedBy(*b).size();

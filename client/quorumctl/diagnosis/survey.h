@@ -30,9 +30,6 @@
 namespace quorum::client::quorumctl {
 
 struct SurveyedNode {
-  bool IsOfEarlierRelease() const {
-    return error.has_value() && error->code == google::rpc::UNIMPLEMENTED;
-  }
   // Prefers the node's own report: `entry` is stale if the metadata log has had no leader since the
   // node's start.
   const std::string& version() const {

@@ -95,7 +95,7 @@ class TopicApplication {
                       "wait longer with --timeout, or see which node is missing: quorumctl status"};
     }
     std::vector<TopicStep> steps;
-    if (auto obstacle = Plan(cluster.value(), &steps)) return obstacle;
+    if (auto obstacle = Plan(&steps)) return obstacle;
     if (auto obstacle = CheckNodes(cluster.value(), steps)) {
       if (!command_.dry_run) return obstacle;
       session_.Warn(obstacle->why);
@@ -108,8 +108,7 @@ class TopicApplication {
   }
 
   // Makes one step for each topic from `done_` on. Names all topics that cannot be done.
-  std::optional<Obstacle> Plan(const ClusterDescription& cluster,
-                               std::vector<TopicStep>* steps) const {
+  std::optional<Obstacle> Plan(std::vector<TopicStep>* steps) const {
     std::string faults;
     for (size_t i = done_; i < wanted_.size(); ++i) {
       const std::string& name = wanted_[i].name;
@@ -118,8 +117,7 @@ class TopicApplication {
         return ObstacleOf(CallKind::kRead, name, topic.error());
       }
       const absl::StatusOr<TopicStep> step =
-          PlanTopicStep(wanted_[i], topic.ok() ? std::optional(topic.value()) : std::nullopt,
-                        cluster.format_level());
+          PlanTopicStep(wanted_[i], topic.ok() ? std::optional(topic.value()) : std::nullopt);
       steps->push_back(step.value_or(TopicStep::kKeep));
       if (step.ok()) continue;
       absl::StrAppend(&faults, faults.empty() ? "" : "; ", "topic ", name, ": ",
@@ -209,8 +207,7 @@ What changes:
     would change to or from cleanup.policy=compact.
   - Until --timeout, the command waits for a controller and for as many live nodes as "replicas"
     requires.
-  - The default replication factor depends on the live nodes, so on a starting cluster set
-    "replicas" or --default-replicas.)");
+  - Without "replicas", a topic gets the default of quorumctl topic create.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

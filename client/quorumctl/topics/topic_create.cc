@@ -81,6 +81,7 @@ Examples:
 
 Replicas:
   - The default replication factor is three, even while one of three nodes is down.
+  - Without --replicas, the command waits until a new cluster's founding nodes have registered.
   - With one live node, or in a two-node cluster, a new topic gets fewer replicas until you
     raise them, and the command warns.
 
@@ -100,7 +101,9 @@ Settings:
   history.ms       with compact: writes stay this long for history, --at and undo. Up to 100 years;
                    0 is off; default 0
   history.bytes    a write leaves the history sooner once its partition has this many newer bytes,
-                   and three times the size of its older data. Up to 2^60; default 32MiB
+                   and three times the size of its older data; doctor then warns. Turning history.ms
+                   on stores the default. A topic with leases, or one that shows no value, has
+                   32MiB. Up to 2^60; default 256MiB
   key.partitioner  with compact: murmur2 refuses a key outside the partition of its hash. prefix
                    does the same, but hashes a key only up to the first / after its first byte, so
                    acme and acme/db1 share a partition. The setting and the partition count are then
@@ -114,8 +117,11 @@ Settings:
   lead.timeout.ms  a group member loses its partitions after this time without a heartbeat. It sends
                    one every tenth of that time, and at least every 2.5 s. From 500 ms to 1 hour;
                    default 10s
-  lead.grace.ms    the time in which a disconnected member may reconnect. From 0 to lead.timeout.ms;
-                   default 300ms
+  lead.grace.ms    the time in which a disconnected member may reconnect. Below lead.timeout.ms, a
+                   crash fails over sooner, but two owners may overlap, so 300ms suits only consumer
+                   groups and fenced owners. A topic that shows no value has 300ms. While both are
+                   equal, a change of the timeout moves both. From 0 to the timeout; default
+                   lead.timeout.ms
   lead.standbys    1 keeps a warm standby for each partition, and 0 none; default 0
 
 Units:

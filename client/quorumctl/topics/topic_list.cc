@@ -74,7 +74,7 @@ Examples:
 
 SIZE counts the log and the snapshot of one replica of each partition, without RocksDB's overhead
 (sizeBytes in JSON). "~" marks an estimate for records from before format level 3. "?" means that a
-leader is missing or runs an older version.)");
+leader is missing.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -90,10 +90,7 @@ void WarnOfOldSegments(const Topic& topic, const TopicConfig& settings, const Se
   PartitionName largest{topic.name(), 0};
   int64_t most = 0;
   for (const PartitionQuorum& quorum : SizedPartitions(topic.name(), session)) {
-    // An older node does not tell, and has written no point without a policy.
-    const bool is_known = quorum.has_oldest_segment_bytes();
-    const int64_t unknown = has("cleanup.policy") ? quorum.log_bytes() : 0;
-    const int64_t bytes = is_known ? quorum.oldest_segment_bytes() : unknown;
+    const int64_t bytes = quorum.oldest_segment_bytes();
     // A long log keeps only some of its points, so all its segments grow.
     if (bytes / 2 <= segment_bytes || bytes <= quorum.log_bytes() / 8 || bytes <= most) continue;
     most = bytes;

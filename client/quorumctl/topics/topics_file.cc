@@ -8,7 +8,6 @@
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/topics/topic_settings.h"
 #include "service/base/cleanup_policy.h"
-#include "service/base/format_level.h"
 #include "service/base/text/shown.h"
 #include "service/base/topics/topic_config.h"
 #include "service/base/topics/topic_name.h"
@@ -127,8 +126,7 @@ absl::StatusOr<std::vector<TopicSpec>> ReadTopicsFile(text::ByteSource& source) 
 }
 
 absl::StatusOr<TopicStep> PlanTopicStep(const TopicSpec& wanted,
-                                        const std::optional<Topic>& present,
-                                        uint32_t format_level) {
+                                        const std::optional<Topic>& present) {
   CleanupPolicy before;
   if (present.has_value()) {
     if (absl::Status status = CheckFixedCounts(wanted, *present); !status.ok()) return status;
@@ -147,10 +145,6 @@ absl::StatusOr<TopicStep> PlanTopicStep(const TopicSpec& wanted,
   if (present.has_value()) {
     if (absl::Status status = topics::CheckPolicyChange(before, *after); !status.ok())
       return status;
-  }
-  if (!LevelAllows(format_level, topics::FeatureOf(*after))) {
-    return BadInput("its settings need a higher format level than ", format_level,
-                    "; run quorumctl cluster upgrade");
   }
   return present.has_value() ? TopicStep::kAlter : TopicStep::kCreate;
 }

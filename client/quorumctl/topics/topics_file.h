@@ -27,10 +27,9 @@ absl::StatusOr<std::vector<TopicSpec>> ReadTopicsFile(text::ByteSource& source);
 
 enum class TopicStep { kKeep, kCreate, kAlter };
 
-// `present` is the existing topic of that name. `format_level` is the cluster's feature version,
-// like Kafka's metadata.version. Fails if the cluster would reject the step, or if the topic
-// differs in something that cannot change.
+// `present` is the existing topic of that name. Fails if the cluster would reject the step, or if
+// the topic differs in something that cannot change.
 absl::StatusOr<TopicStep> PlanTopicStep(const TopicSpec& wanted,
-                                        const std::optional<Topic>& present, uint32_t format_level);
+                                        const std::optional<Topic>& present);
 
 }  // namespace quorum::client::quorumctl

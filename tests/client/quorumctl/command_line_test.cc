@@ -381,18 +381,6 @@ TEST_F(CommandLineTest, EveryVerb_HasHelpWhoseExamplesParse) {
   EXPECT_GT(examples, verbs.size());
 }
 
-TEST_F(CommandLineTest, ClusterUpgrade_NotesTheShorterTimeoutOnlyWhenItBegins) {
-  v1::UpgradeClusterResponse upgraded;
-  upgraded.set_format_level(7);
-  SetAnswer(node_.upgrade_cluster, upgraded);
-  for (const uint32_t before : {5u, 6u}) {
-    v1::DescribeClusterResponse cluster;
-    cluster.set_format_level(before);
-    SetAnswer(node_.describe_cluster, cluster);
-    EXPECT_EQ(absl::StrContains(Run({"cluster", "upgrade"}).err, "750 ms"), before == 5);
-  }
-}
-
 TEST_F(CommandLineTest, Version_IsOneLine) {
   const Outcome outcome = Parse({"--version"});
   EXPECT_EQ(std::get<ExitCode>(outcome.parsed), ExitCode::kDone);

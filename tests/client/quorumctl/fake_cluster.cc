@@ -66,7 +66,9 @@ v1::DescribeQuorumResponse::Partition QuorumOf(uint32_t index) {
     voter->set_node_id(id);
     voter->set_directory_id(DirectoryOf(id));
     voter->set_role(id == 2 ? v1::REPLICA_ROLE_LEADER : v1::REPLICA_ROLE_FOLLOWER);
-    if (index == 3 && id == 3) continue;
+    const bool is_silent = index == 3 && id == 3;
+    voter->set_soundness(is_silent ? v1::SOUNDNESS_SILENT : v1::SOUNDNESS_SOUND);
+    if (is_silent) continue;
     voter->set_log_end_offset(index == 2 && id == 3 ? 1000 : 5000);
     if (id == 2) continue;
     voter->mutable_last_fetch_age()->set_nanos(20'000'000);

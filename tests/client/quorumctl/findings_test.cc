@@ -74,7 +74,9 @@ class FindingsTest : public testing::Test {
   Report::Disk& Disk(int32_t id) { return *Node(id).report->mutable_disk(); }
 
   void SetEnd(int32_t id, int64_t left) {
-    Node(id).report->mutable_certificates(0)->mutable_expire_time()->set_seconds(kNow + left);
+    auto& certificate = *Node(id).report->mutable_certificates(0);
+    certificate.mutable_start_time()->set_seconds(kNow + left - 35 * kDay);
+    certificate.mutable_expire_time()->set_seconds(kNow + left);
   }
 
   // All recent fsyncs take about so long.
@@ -258,9 +260,16 @@ TEST_F(FindingsTest, ARestoreThatWouldNotFitIsANote) {
   EXPECT_EQ(Code(), ExitCode::kDone);
 }
 
+TEST_F(FindingsTest, AHistoryThatItsBytesEndEarlyIsAWarning) {
+  survey_.short_histories.push_back({{{"orders", 0}}, 60'000, 7 * kDay * 1000});
+  EXPECT_EQ(Found(), Lines{"warning room"});
+  EXPECT_EQ(Code(), ExitCode::kUnhealthy);
+}
+
 TEST_F(FindingsTest, OnlyCompressionLowersTheStoredShareOfADisk) {
   Disk(3).set_live_bytes(20 * kGiB);
-  EXPECT_EQ(StoredShareOf(Disk(3)), 1) << "an older node";
+  Disk(3).set_plain_bytes(20 * kGiB);
+  EXPECT_EQ(StoredShareOf(Disk(3)), 1);
   Disk(3).set_plain_bytes(100 * kGiB);
   EXPECT_NEAR(StoredShareOf(Disk(3)), 0.2, 0.01);
   Disk(3).set_live_bytes(0);
@@ -282,8 +291,8 @@ TEST_F(FindingsTest, ACompressedTopicBesideACompactedOneFreesOnlyWhatItStores) {
   topic.set_compacted(true);
   EXPECT_EQ(gibibytes(), 50);
   topic.set_compacted(false);
-  node.mutable_disk()->clear_plain_bytes();
-  EXPECT_EQ(gibibytes(), 50) << "an older node";
+  node.mutable_disk()->set_plain_bytes(100 * kGiB);
+  EXPECT_EQ(gibibytes(), 50) << "nothing is compressed";
 }
 
 TEST_F(FindingsTest, CompactionIsNotAdvisedForAnEmptyDiskThatIsTooSmall) {
@@ -351,7 +360,7 @@ TEST_F(FindingsTest, ANodeThatOnlyThisMachineMissesIsNotDown) {
 }
 
 TEST_F(FindingsTest, NodesWithoutAReportAreUnchecked) {
-  FailCall(2, ErrorFromStatus(google::rpc::UNIMPLEMENTED, "", ""));
+  FailCall(2, ErrorFromStatus(google::rpc::PERMISSION_DENIED, "", ""));
   Node(3).report.reset();
   Node(3).address.clear();
   EXPECT_EQ(Found(), (Lines{"unchecked nodes 2", "unchecked nodes 3"}));
@@ -384,7 +393,7 @@ TEST_F(FindingsTest, ASlowAnswerIsNoWrongClock) {
   EXPECT_EQ(Found(), Lines{});
 }
 
-TEST_F(FindingsTest, CertificatesWithoutAStartWarnAWeekBeforeTheirEnd) {
+TEST_F(FindingsTest, CertificatesThatEndSoonestComeFirst) {
   SetEnd(1, 8 * kDay);
   SetEnd(2, 6 * kDay);
   SetEnd(3, kDay);
@@ -396,8 +405,8 @@ TEST_F(FindingsTest, CertificatesWithoutAStartWarnAWeekBeforeTheirEnd) {
 
 TEST_F(FindingsTest, CertificatesWarnInTheLastFifthOfTheirLifetime) {
   const auto set_life = [this](int32_t id, int64_t used, int64_t left) {
-    Node(id).report->mutable_certificates(0)->mutable_start_time()->set_seconds(kNow - used);
     SetEnd(id, left);
+    Node(id).report->mutable_certificates(0)->mutable_start_time()->set_seconds(kNow - used);
   };
   set_life(1, 4 * 3600 - 1, 3600);
   set_life(2, 4 * 3600, 3600);

@@ -24,11 +24,13 @@ namespace {
 class OtherClusterTest : public testing::Test {
  protected:
   OtherClusterTest() {
-    // It knows no stop notice, which means that the node stays.
     grpc::EnableDefaultHealthCheckService(true);
     std::vector<std::string> addresses;
     for (int i = 0; i < 3; ++i) {
       addresses.push_back(nodes_.emplace_back(std::make_unique<FakeNode>())->address());
+      for (const char* name : {"no-stop-authorized", "no-stop-wanted", "no-stop-begun"}) {
+        nodes_.back()->health()->SetServingStatus(name, true);
+      }
     }
     grpc::EnableDefaultHealthCheckService(false);
     cluster_ = ClusterOf(addresses);

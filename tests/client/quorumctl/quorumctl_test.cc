@@ -284,6 +284,8 @@ v1::DescribeQuorumResponse SomeQuorum() {
     replica->set_node_id(id);
     replica->set_directory_id(kDirectory);
     replica->set_role(role);
+    const bool is_heard = role != v1::REPLICA_ROLE_UNSPECIFIED;
+    replica->set_soundness(is_heard ? v1::SOUNDNESS_SOUND : v1::SOUNDNESS_SILENT);
     return replica;
   };
   add(1, true, v1::REPLICA_ROLE_LEADER)->set_log_end_offset(120);
@@ -479,6 +481,7 @@ TEST_F(QuorumctlTest, Status_BeginsWithThePartitionsThatHaveLostVoters) {
   v1::DescribeQuorumResponse answer = SomeQuorum();
   auto* quorum = answer.mutable_topics(0)->mutable_partitions(0);
   quorum->mutable_current_voters(2)->set_log_end_offset(120);
+  quorum->mutable_current_voters(2)->set_soundness(v1::SOUNDNESS_SOUND);
   SetAnswer(node_.describe_quorum, answer);
   EXPECT_THAT(
       Run({"status", "orders"}).out,
@@ -489,8 +492,7 @@ TEST_F(QuorumctlTest, Status_BeginsWithThePartitionsThatHaveLostVoters) {
   SetAnswer(node_.describe_quorum, answer);
   EXPECT_THAT(Run({"status", "orders"}).out,
               AllOf(HasSubstr("last-majority"), HasSubstr("(stalled)")));
-  quorum->mutable_current_voters(2)->clear_soundness();
-  quorum->mutable_current_voters(2)->mutable_last_fetch_age()->set_seconds(3600);
+  quorum->mutable_current_voters(2)->set_soundness(v1::SOUNDNESS_SILENT);
   SetAnswer(node_.describe_quorum, answer);
   EXPECT_THAT(
       Run({"status", "orders"}).out,

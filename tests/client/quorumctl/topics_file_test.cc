@@ -72,13 +72,12 @@ TEST(TopicsFileTest, AFault_IsNamedWithItsPlace) {
 
 TEST(TopicsFileTest, TheGraceOfLead_IsJudgedByTheTimeoutOfThePresentTopic) {
   const TopicSpec spec = TopicsIn(FileOfTopic(R"("config":{"lead.grace.ms":"20s"})")).value().at(0);
-  EXPECT_FALSE(PlanTopicStep(spec, std::nullopt, 2).ok());
+  EXPECT_FALSE(PlanTopicStep(spec, std::nullopt).ok());
   Topic topic;
   (*topic.mutable_config())["lead.timeout.ms"] = "30000";
-  EXPECT_EQ(PlanTopicStep(spec, topic, 2).value(), TopicStep::kAlter);
-  EXPECT_FALSE(PlanTopicStep(spec, topic, 1).ok());
+  EXPECT_EQ(PlanTopicStep(spec, topic).value(), TopicStep::kAlter);
   (*topic.mutable_config())["lead.grace.ms"] = "20000";
-  EXPECT_EQ(PlanTopicStep(spec, topic, 2).value(), TopicStep::kKeep);
+  EXPECT_EQ(PlanTopicStep(spec, topic).value(), TopicStep::kKeep);
 }
 
 TEST(TopicsFileTest, TheStep_DependsOnThePresentTopic) {
@@ -88,9 +87,9 @@ TEST(TopicsFileTest, TheStep_DependsOnThePresentTopic) {
   topic.add_partitions()->add_replicas();
   (*topic.mutable_config())["cleanup.policy"] = "delete";
   (*topic.mutable_config())["retention.ms"] = "5";
-  const auto step = [&topic](const TopicSpec& spec) { return PlanTopicStep(spec, topic, 1); };
+  const auto step = [&topic](const TopicSpec& spec) { return PlanTopicStep(spec, topic); };
   const auto fault = [](const auto& result) { return std::string(result.status().message()); };
-  EXPECT_EQ(PlanTopicStep({"a"}, std::nullopt, 0).value(), TopicStep::kCreate);
+  EXPECT_EQ(PlanTopicStep({"a"}, std::nullopt).value(), TopicStep::kCreate);
   EXPECT_EQ(step({"a", 1, 3, {{"retention.ms", "5"}, {"segment.bytes", ""}}}).value(),
             TopicStep::kKeep);
   EXPECT_EQ(step({"a", 1, 1}).value(), TopicStep::kKeep) << "its assignment has one replica";
@@ -102,10 +101,8 @@ TEST(TopicsFileTest, TheStep_DependsOnThePresentTopic) {
   EXPECT_THAT(fault(step({"a", 2})), HasSubstr("topic alter --partitions"));
   EXPECT_THAT(fault(step({"a", 1, 3, {{"cleanup.policy", "compact"}}})),
               HasSubstr("cannot change"));
-  EXPECT_THAT(fault(PlanTopicStep({"a", 1, 3, {{"retention.ms", "6"}}}, std::nullopt, 1)),
+  EXPECT_THAT(fault(PlanTopicStep({"a", 1, 3, {{"retention.ms", "6"}}}, std::nullopt)),
               HasSubstr("needs cleanup.policy=delete"));
-  EXPECT_THAT(fault(PlanTopicStep({"a", 1, 3, {{"cleanup.policy", "delete"}}}, std::nullopt, 0)),
-              HasSubstr("cluster upgrade"));
 }
 
 }  // namespace
