@@ -52,7 +52,7 @@ std::optional<CallError> CheckRead(const v1::ReadRequest& request, TailStart* st
   tail.set_last_epoch(request.last_epoch());
   tail.set_as_text(request.as_text());
   tail.set_restored_offsets(request.restored_offsets());
-  tail.set_linearizable(request.linearizable());
+  tail.set_linearizable(request.linearizable() || !AcceptsStale(request));
   if (request.has_max_records()) start->records_max = request.max_records();
   start->page.emplace();
   if (request.has_max_bytes()) start->page->bytes_max = static_cast<size_t>(request.max_bytes());

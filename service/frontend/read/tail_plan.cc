@@ -93,7 +93,8 @@ std::optional<CallError> CheckTail(const v1::TailRequest& request, TailStart* st
   // Offsets of two topics look alike, so whoever carries one over must name the restored topic.
   const bool has_place = request.has_offset() ? request.has_topic_id() : !request.has_latest();
   start->restored_offsets = request.restored_offsets() && has_place;
-  start->linearizable = request.linearizable();
+  const bool needs_watermark = request.has_latest() || request.has_until_high_watermark();
+  start->linearizable = request.linearizable() || (needs_watermark && !AcceptsStale(request));
   start->stale_ok = request.stale_ok();
   start->no_forward = request.no_forward();
   start->forwarded = request.has_forwarded_by();

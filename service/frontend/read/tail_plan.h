@@ -81,6 +81,13 @@ struct TailStart {
 // The end of the records that the replica knows to be committed.
 Offset CommittedEnd(const shard::ReplicaStatus& replica);
 
+// Whether a Read or Tail may begin at what a replica has. The node that has forwarded a call has
+// asked the leader already.
+template <typename Request>
+bool AcceptsStale(const Request& request) {
+  return request.stale_ok() || request.has_min_offset() || request.has_forwarded_by();
+}
+
 // Fills `start`, or returns the error for a field that is missing or out of range.
 std::optional<CallError> CheckTail(const v1::TailRequest& request, TailStart* start);
 

@@ -391,25 +391,34 @@ TEST_F(SnapshotReadTest, ReadPagesThroughTheImageOnAnyNode) {
   EXPECT_EQ(page_.topic_id(), 2u);
 }
 
-TEST_F(SnapshotReadTest, ALinearizableReadWaitsForTheLeadersWatermark) {
+TEST_F(SnapshotReadTest, AReadWaitsForTheLeadersWatermark) {
   leader_.exposed = 26;
   follower_.grows_to = 30;
   read_.set_offset(24);
-  EXPECT_EQ(Read(&one_), "");
-  read_.set_linearizable(true);
   EXPECT_EQ(Read(&one_), "24 25 ");
   EXPECT_EQ(page_.as_of().seconds(), 7) << "the follower has served it";
   leader_.exposed = 30;
   tail_.set_offset(26);
-  EXPECT_EQ(Tail(&one_), "");
-  tail_.set_linearizable(true);
   EXPECT_EQ(Tail(&one_), "26 27 28 29 ");
 }
 
-TEST_F(SnapshotReadTest, ALinearizableReadWithoutAProofFails) {
+TEST_F(SnapshotReadTest, AReadWithoutAProofFailsUnlessItAcceptsAStaleAnswer) {
   leader_.leads = false;
-  read_.set_linearizable(true);
+  read_.set_offset(20);
   read_.mutable_timeout()->set_nanos(200'000'000);
+  tail_.set_offset(20);
+  EXPECT_EQ(Read(&one_), "LEADER_NOT_AVAILABLE");
+  read_.set_stale_ok(true);
+  tail_.set_stale_ok(true);
+  EXPECT_EQ(Read(&one_), "20 21 ");
+  EXPECT_EQ(Tail(&one_), "20 21 ");
+  read_.clear_stale_ok();
+  tail_.clear_stale_ok();
+  read_.set_min_offset(0);
+  tail_.set_min_offset(0);
+  EXPECT_EQ(Read(&one_), "20 21 ");
+  EXPECT_EQ(Tail(&one_), "20 21 ");
+  read_.set_linearizable(true);
   EXPECT_EQ(Read(&one_), "LEADER_NOT_AVAILABLE");
 }
 
