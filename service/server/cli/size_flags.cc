@@ -34,9 +34,9 @@ std::vector<Flag> SizeFlags(Flags* flags) {
                  "followers that keep up cause no reads from the disk. "
                  "A batch counts 160 bytes more. Raise it if readers often lag."),
       BoolFlag("compress_batches", &serve.shard.compresses_batches,
-               "[stable] From format level 7 on, a leader compresses each batch of at least 2 KiB "
-               "with zstd, except in compacted topics. Default: on. Turn it off on all nodes if a "
-               "secret may share a batch with an attacker's text, because sizes could reveal it."),
+               "[stable] A leader compresses each batch of at least 2 KiB with zstd, except in "
+               "compacted topics. Default: off, because the size of a batch can reveal a secret "
+               "that shares it with an attacker's text. Every node reads compressed batches."),
       NumberFlag(
           "unsynced_bytes_max", &serve.shard.unsynced_bytes_max, kMiB, kTiB,
           "[stable] Limit of appended bytes that await their fsync, for all shards together. Above "

@@ -99,7 +99,7 @@ struct ShardConfig {
   // A round also takes no further append once it has so many bytes, because it may compress them.
   size_t round_append_bytes_max = 8 << 20;
   // Whether a leader compresses the batches of clients, and from which size on.
-  bool compresses_batches = true;
+  bool compresses_batches = false;
   size_t compressed_bytes_min = 2 << 10;
   // How many timers fire in one round.
   size_t round_timers_max = 16'384;

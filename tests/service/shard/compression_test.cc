@@ -36,9 +36,14 @@ BatchDraft Noise(size_t bytes, Prng& prng) {
   return DraftOfValue(std::move(value));
 }
 
+ShardConfig Compressing(ShardConfig config = ShardHarness::OneLane()) {
+  config.compresses_batches = true;
+  return config;
+}
+
 class CompressingLeader : public ShardHarness {
  public:
-  explicit CompressingLeader(ShardConfig config = OneLane(), uint32_t level = kFormatLevelMax)
+  explicit CompressingLeader(ShardConfig config = Compressing(), uint32_t level = kFormatLevelMax)
       : ShardHarness(1, std::move(config)) {
     Call(CatalogViewCall{level, kNever});
     Lead(Id(10), VotersOf(3));
@@ -62,13 +67,11 @@ class CompressingLeader : public ShardHarness {
   }
 };
 
-TEST(CompressionTest, ALeaderCompressesOnlyLargeBatchesAtLevelSevenUnlessThatIsOff) {
+TEST(CompressionTest, ALeaderCompressesOnlyLargeBatchesAndOnlyIfItIsTold) {
   EXPECT_TRUE(CompressingLeader().Compresses(Zeros(2'048)));
   EXPECT_FALSE(CompressingLeader().Compresses(Zeros(1'900)));
-  EXPECT_FALSE(CompressingLeader(ShardHarness::OneLane(), 6).Compresses(Zeros(2'048)));
-  ShardConfig off = ShardHarness::OneLane();
-  off.compresses_batches = false;
-  EXPECT_FALSE(CompressingLeader(off).Compresses(Zeros(2'048)));
+  EXPECT_FALSE(CompressingLeader(Compressing(), 6).Compresses(Zeros(2'048)));
+  EXPECT_FALSE(CompressingLeader(ShardHarness::OneLane()).Compresses(Zeros(2'048)));
 }
 
 TEST(CompressionTest, ACompactedTopicStaysPlain) {
@@ -93,7 +96,7 @@ TEST(CompressionTest, ATopicStaysPlainWhileTheCatalogLacksIt) {
 
 TEST(CompressionTest, AFetchGetsTheCompressedFormOnlyIfItAsks) {
   for (const size_t cache_bytes : {size_t{0}, size_t{1} << 20}) {
-    ShardConfig config = ShardHarness::OneLane();
+    ShardConfig config = Compressing();
     config.cache_bytes_max = cache_bytes;
     CompressingLeader leader(config);
     uint64_t sessions = 10;
@@ -118,9 +121,7 @@ TEST(CompressionTest, ThePlantGivesTheCompressedFormUnasked) {
 }
 
 TEST(CompressionTest, TheCacheCountsBothForms) {
-  ShardConfig off = ShardHarness::OneLane();
-  off.compresses_batches = false;
-  CompressingLeader plain(off);
+  CompressingLeader plain(ShardHarness::OneLane());
   CompressingLeader both;
   FetchBatch fetch;
   fetch.accepts_compressed = true;
@@ -131,7 +132,7 @@ TEST(CompressionTest, TheCacheCountsBothForms) {
 }
 
 TEST(CompressionTest, ARoundTakesALimitedSizeOfAppendsAndAtLeastOne) {
-  ShardConfig config = ShardHarness::OneLane();
+  ShardConfig config = Compressing();
   config.round_append_bytes_max = 10'000;
   CompressingLeader leader(config);
   for (const size_t bytes : {4'000u, 4'000u, 4'000u, 20'000u, 100u}) {
@@ -177,7 +178,7 @@ class CompressedLine {
   }
 
   static constexpr PartitionId kId{TopicId(10), 0};
-  ShardCluster cluster;
+  ShardCluster cluster{ShardCluster::kNodes, Compressing()};
 };
 
 TEST(CompressionTest, AFollowerRaisesItsLevelWithItsFirstCompressedBatch) {
