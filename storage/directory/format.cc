@@ -2,6 +2,7 @@
 
 #include <cstdio>
 #include <filesystem>
+#include <fstream>
 #include <memory>
 #include <system_error>
 
@@ -18,6 +19,7 @@ namespace {
 
 constexpr size_t kClusterIdSizeMax = 255;
 constexpr uint32_t kLanesMax = 1024;
+constexpr char kFoundingNodesFile[] = "founding_nodes";
 
 std::optional<FatalError> CheckRequest(const FormatRequest& request) {
   if (request.cluster_id.empty() || request.cluster_id.size() > kClusterIdSizeMax) {
@@ -151,12 +153,22 @@ std::optional<FatalError> Format(const std::string& directory, const FormatReque
   if (!unfinished.has_value() || unfinished->reason != kHalfFormatted) return unfinished;
   if (auto error = RemoveUnfinished(directory)) return error;
   if (auto error = MakeFloor(directory, request.directory)) return error;
+  const std::string nodes = absl::StrCat(request.founding_nodes, "\n");
+  if (auto error = ReplaceFile(directory, kFoundingNodesFile, nodes)) return error;
   if (auto error = WriteFormat(directory, request, engine, result)) return error;
   if (auto error = SyncDirectory(directory)) return error;
   // This must be the last step. Below a floor of 0, any damage counts as an interrupted formatting.
   std::unique_ptr<AckedFloor> floor;
   if (auto error = AckedFloor::Open(FloorPath(directory), &floor)) return error;
   return floor->Raise(1);
+}
+
+std::optional<uint32_t> ReadFoundingNodes(const std::string& directory) {
+  const std::string path = absl::StrCat(directory, "/", kFoundingNodesFile);
+  if (FileIsAbsent(path)) return std::nullopt;
+  uint32_t nodes = 0;
+  std::ifstream(path) >> nodes;
+  return nodes;
 }
 
 }  // namespace quorum::storage

@@ -38,6 +38,8 @@ struct FormatRequest {
   // Present to found a cluster: the first voters of `__metadata` with their endpoints. This node
   // and directory must be one of them. Absent to join a cluster.
   std::optional<VoterSet> initial_voters;
+  // See ReadFoundingNodes.
+  uint32_t founding_nodes = 1;
 };
 
 struct FormatResult {
@@ -57,5 +59,10 @@ std::optional<FatalError> LockForFormat(const std::string& directory,
 // DIRECTORY_MISMATCH, LOCKED, or the error of a damaged store.
 std::optional<FatalError> Format(const std::string& directory, const FormatRequest& request,
                                  const Engine& engine, FormatResult* result);
+
+// The number of nodes that the directory's cluster was to begin with, as far as `format` knew.
+// Absent unless a release from 0.10.0 on has formatted the directory. The number is in a file of
+// its own, which 0.9.0 ignores.
+std::optional<uint32_t> ReadFoundingNodes(const std::string& directory);
 
 }  // namespace quorum::storage

@@ -32,6 +32,8 @@ constexpr char kDeletionProtection[] = "deletion.protection";
 // Kafka's default, which means no deadline.
 constexpr char kKafkasNoLag[] = "9223372036854775807";
 
+constexpr uint64_t kHistoryBytesImplied = uint64_t{256} << 20;
+
 // 1 EiB. Sums of such values fit into 64 bits.
 constexpr uint64_t kBytesMax = uint64_t{1} << 60;
 
@@ -170,10 +172,9 @@ std::string FormatLimit(const std::optional<Number>& limit) {
   return limit.has_value() ? absl::StrCat(*limit) : "-1";
 }
 
-}  // namespace
-
-absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, CleanupPolicy base,
-                                               uint64_t segment_bytes_min) {
+// Does not check the combination.
+absl::StatusOr<CleanupPolicy> ReadSettings(const TopicConfig& config, CleanupPolicy base,
+                                           uint64_t segment_bytes_min) {
   const CleanupPolicy defaults;
   // The map is sorted, so the policy is set before the limits that depend on it.
   for (const auto& setting : config) {
@@ -222,8 +223,45 @@ absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, Cleanu
     }
     if (!status.ok()) return status;
   }
-  if (absl::Status status = CheckCombination(base); !status.ok()) return status;
   return base;
+}
+
+// Whether `config` leaves a setting to its default. If it does not name it, that is `if_absent`.
+bool LeavesToDefault(const TopicConfig& config, const char* name, bool if_absent) {
+  const auto setting = config.find(name);
+  return setting == config.end() ? if_absent : setting->second.empty();
+}
+
+}  // namespace
+
+absl::StatusOr<CleanupPolicy> ParseTopicConfig(const TopicConfig& config, CleanupPolicy base,
+                                               uint64_t segment_bytes_min) {
+  const absl::StatusOr<CleanupPolicy> policy = ReadSettings(config, base, segment_bytes_min);
+  if (!policy.ok()) return policy;
+  if (absl::Status status = CheckCombination(*policy); !status.ok()) return status;
+  return policy;
+}
+
+CleanupPolicy NewTopicPolicy() {
+  CleanupPolicy policy;
+  policy.lead.grace_ms = policy.lead.timeout_ms;
+  return policy;
+}
+
+absl::StatusOr<CleanupPolicy> AlterPolicy(const TopicConfig& config, const CleanupPolicy& before,
+                                          uint64_t segment_bytes_min) {
+  absl::StatusOr<CleanupPolicy> policy = ReadSettings(config, before, segment_bytes_min);
+  if (!policy.ok()) return policy;
+  if (LeavesToDefault(config, kLeadGraceMs, before.lead.grace_ms == before.lead.timeout_ms)) {
+    policy->lead.grace_ms = policy->lead.timeout_ms;
+  }
+  // A renewal waits while its table replays the history, so leases keep the smaller bound.
+  if (LeavesToDefault(config, kHistoryBytes, !HasHistorySettings(before)) &&
+      policy->keeps_history() && !policy->leases_keys) {
+    policy->history_bytes = kHistoryBytesImplied;
+  }
+  if (absl::Status status = CheckCombination(*policy); !status.ok()) return status;
+  return policy;
 }
 
 // Other logs may hold records without a key, and a compacted log has lost its history.

@@ -43,6 +43,9 @@ struct ControllerConfig {
   // A new directory takes over a node id only after the directory of that node has been silent for
   // so long. The silence counts from the start of this node's leadership at the earliest.
   Duration replace_after = std::chrono::seconds(60);
+  // The number of nodes that the cluster was to begin with. A topic that names no number of
+  // replicas waits for them.
+  uint32_t founding_nodes = 1;
   // The most changes of the catalog that may wait. Further ones are refused.
   size_t changes_max = 1'000;
   size_t mailbox_max = 100'000;

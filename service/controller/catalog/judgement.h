@@ -115,6 +115,8 @@ bool AwaitsBootstrap(const Facts& facts);
 Judgement Judge(const Facts& facts, const ClusterBootstrap& birth);
 
 // --- topic_changes.cc ---
+// Present while the creation must wait for the first nodes: its answer if it waits in vain.
+std::optional<Judgement> HoldForFounders(const Facts& facts, const TopicCreation& creation);
 Judgement Judge(const Facts& facts, const TopicCreation& creation);
 Judgement Judge(const Facts& facts, const TopicAlteration& alteration);
 Judgement Judge(const Facts& facts, const TopicRemoval& removal);

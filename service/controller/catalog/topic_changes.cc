@@ -154,6 +154,14 @@ std::optional<Judgement> RefuseNumbers(const Facts& facts, const TopicCreation& 
   return RefuseFeature(facts, Feature::kRestoreAfterEpoch, "restores with after_epoch");
 }
 
+// A restored topic keeps the settings that it had.
+absl::StatusOr<CleanupPolicy> PolicyOf(const Facts& facts, const TopicCreation& creation) {
+  const uint64_t segment_min = facts.config.segment_bytes_min;
+  return creation.origins.empty() && creation.backup_digest.empty()
+             ? topics::AlterPolicy(creation.config, topics::NewTopicPolicy(), segment_min)
+             : topics::ParseTopicConfig(creation.config, {}, segment_min);
+}
+
 // The name belongs to `existing`. That is a success if the same replacement has made it.
 Judgement JudgeTakenName(const Facts& facts, const TopicCreation& creation,
                          const CleanupPolicy& policy, const Topic& existing) {
@@ -221,8 +229,7 @@ Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
 }
 
 Judgement ChangeSettings(const Facts& facts, Topic topic, const topics::TopicConfig& config) {
-  const auto policy =
-      topics::ParseTopicConfig(config, topic.policy, facts.config.segment_bytes_min);
+  const auto policy = topics::AlterPolicy(config, topic.policy, facts.config.segment_bytes_min);
   if (!policy.ok()) return RefuseField("config", std::string(policy.status().message()));
   if (const absl::Status status = topics::CheckPolicyChange(topic.policy, *policy); !status.ok()) {
     return RefuseField("config", std::string(status.message()));
@@ -329,10 +336,33 @@ Judgement AddReplicas(const Facts& facts, Topic topic, uint32_t count) {
 
 }  // namespace
 
+std::optional<Judgement> HoldForFounders(const Facts& facts, const TopicCreation& creation) {
+  if (creation.replicas.has_value()) return std::nullopt;
+  std::set<NodeId> registered;
+  for (const auto& [id, directory] : facts.catalog.directories()) {
+    if (directory.has_registered()) registered.insert(directory.node);
+  }
+  for (const auto& [id, broker] : facts.catalog.brokers()) registered.insert(id);
+  const uint32_t awaited = std::min(facts.config.founding_nodes, kReplicasDefault);
+  if (registered.size() >= awaited) return std::nullopt;
+  // Further nodes would not mend such a request.
+  const ControllerError error = Judge(facts, creation).result.error;
+  if (error != ControllerError::kNone && error != ControllerError::kNotEnoughNodes) {
+    return std::nullopt;
+  }
+  Judgement judgement = Refuse(
+      ControllerError::kNotEnoughNodes,
+      absl::StrCat("only ", registered.size(), " of the cluster's first ", awaited,
+                   " nodes have ever started, so the topic would keep too few replicas; start the "
+                   "others, or name the number of replicas"));
+  judgement.result.live_nodes = static_cast<uint32_t>(LiveReplicas(facts).size());
+  return judgement;
+}
+
 Judgement Judge(const Facts& facts, const TopicCreation& creation) {
   const std::string fault = topics::FindTopicNameFault(creation.name);
   if (!fault.empty()) return RefuseField("name", fault);
-  const auto policy = topics::ParseTopicConfig(creation.config, {}, facts.config.segment_bytes_min);
+  const auto policy = PolicyOf(facts, creation);
   if (!policy.ok()) return RefuseField("config", std::string(policy.status().message()));
   const Topic* existing = facts.catalog.FindTopic(creation.name);
   if (existing != nullptr && creation.replaces != existing->id) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <iterator>
 #include <variant>
 
 #include "service/base/overloaded.h"
@@ -116,6 +117,16 @@ void CatalogLeader::Conclude() {
   FinishUnderWay(std::move(result));
 }
 
+// Present while the change must wait, and lets others pass: its answer if it waits in vain.
+std::optional<ControllerResult> CatalogLeader::FindHold(const Change& change) const {
+  const auto* creation = std::get_if<TopicCreation>(&change.request);
+  std::optional<Judgement> held;
+  if (creation != nullptr) held = HoldForFounders(MakeFacts(), *creation);
+  if (!held.has_value()) return std::nullopt;
+  held->result.hint = follower_.hint();
+  return std::move(held->result);
+}
+
 // Answers the callers whose deadline has passed. A change that was already started continues.
 void CatalogLeader::Expire() {
   if (under_way_.has_value() && under_way_->change.deadline <= loop_.now) {
@@ -127,7 +138,8 @@ void CatalogLeader::Expire() {
       continue;
     }
     Answer(*change,
-           Refusal(ControllerError::kThrottled, "the request timed out in the controller's queue"));
+           FindHold(*change).value_or(Refusal(ControllerError::kThrottled,
+                                              "the request timed out in the controller's queue")));
     change = changes_.erase(change);
   }
 }
@@ -199,7 +211,14 @@ void CatalogLeader::RunChanges() {
   BootstrapIfDue();
   if (follower_.leads() && (MustSkipIds(MakeFacts()) || AwaitsBootstrap(MakeFacts()))) return;
   SweepIfIdle();
-  while (follower_.leads() && !under_way_.has_value() && !changes_.empty()) Begin();
+  while (follower_.leads() && !under_way_.has_value()) {
+    const auto next = std::find_if(changes_.begin(), changes_.end(), [this](const Change& change) {
+      return !FindHold(change).has_value();
+    });
+    if (next == changes_.end()) return;
+    std::rotate(changes_.begin(), next, std::next(next));
+    Begin();
+  }
 }
 
 void CatalogLeader::OnLeadEnded() {

@@ -82,6 +82,7 @@ class CatalogLeader : CatalogUser {
   void Decide(const shard::PartitionDescription& metadata);
   void Begin();
   void Conclude();
+  std::optional<ControllerResult> FindHold(const Change& change) const;
   void Expire();
   void RepairIfDue();
   void BootstrapIfDue();

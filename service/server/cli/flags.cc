@@ -133,7 +133,8 @@ std::vector<Flag> FormatFlags(Flags* flags) {
                  "SIGTERM. After a crash, rerun the command."),
       ParsedFlag("found_with", &flags->found_with, ParseAddresses,
                  "[stable] format --founder: the --http-address of the other initial nodes, "
-                 "separated by commas. Bootstrap waits until all have answered."),
+                 "separated by commas. Bootstrap waits until all have answered. A topic that names "
+                 "no number of replicas waits until these nodes, or three, have started."),
       ParsedFlag("also_ask", &flags->also_ask, ParseAddresses,
                  "[stable] format --founder: further HTTP addresses, separated by commas. Each IP "
                  "address of a name may veto the bootstrap, but need not answer. "
@@ -245,9 +246,12 @@ std::vector<Flag> AddressFlags(Flags* flags) {
       TextFlag("tls_dir", &flags->security.tls_dir,
                "[stable] A directory with tls.crt, tls.key and ca.crt, reloaded every second. It "
                "enables mTLS and ACLs, and the other security flags need it. Default: the node "
-               "serves everybody without TLS, on one port. It then warns, unless that port is on "
-               "loopback. A node that has run with TLS refuses to start without it, until you "
-               "delete the file `security` in its data directory."),
+               "serves everybody without TLS, on one port. A node that has run with TLS refuses "
+               "to start without it, until you delete the file `security` in its data directory."),
+      BoolFlag("insecure", &serve.insecure,
+               "[stable] serve: allows a node without --tls-dir to listen beyond loopback. "
+               "Everybody who reaches it may then read, write and delete all topics. A directory "
+               "that a release before 0.10.0 has formatted needs no such flag."),
   };
 }
 

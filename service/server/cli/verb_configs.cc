@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -354,6 +355,7 @@ std::optional<FatalError> LoadDevConfig(Flags flags, ServeConfig* config) {
   config->cluster_id = kDevClusterId;
   config->node = NodeId(1);
   config->small_store = true;
+  config->insecure = true;
   if (!flags.IsGiven("disk_free_min_bytes")) config->disk_free_min = 2 * DiskFreeNeeded(*config);
   if (auto error = ReadSecurityFlags(flags, config)) return error;
   return CheckServe(flags, *config);
@@ -376,6 +378,8 @@ std::optional<FatalError> LoadFormatConfig(const Flags& flags, FormatConfig* con
   if (flags.join) return std::nullopt;
   if (request.node == NodeId(0)) return Missing("--node-id");
   if (flags.founder.has_value()) {
+    const std::set<std::string> others(flags.found_with.begin(), flags.found_with.end());
+    request.founding_nodes += static_cast<uint32_t>(others.size());
     return RefuseFlags(flags, {"directory_id"},
                        "is not for --founder: each blank directory needs a new id.");
   }

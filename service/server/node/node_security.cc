@@ -14,6 +14,8 @@
 #include "service/server/node/security_file.h"
 #include "service/server/process/exit.h"
 #include "service/transport/runtime/peer_dialer.h"
+#include "storage/directory/data_directory.h"
+#include "storage/directory/format.h"
 
 namespace quorum::server {
 namespace {
@@ -42,9 +44,18 @@ std::optional<FatalError> CheckWithoutTls(const ServeConfig& config, const Secur
                      "--tls-dir, or delete ", config.data_dir, "/", kSecurityFileName,
                      " if that is meant."));
   }
-  LOG_IF(WARNING, !ParseListenAddress(config.listen_address)->IsLoopback())
-      << "everybody who reaches " << config.listen_address
-      << " may read, write and delete all topics, because this node has no --tls-dir";
+  if (ParseListenAddress(config.listen_address)->IsLoopback()) return std::nullopt;
+  const std::string risk = absl::StrCat("everybody who reaches ", config.listen_address,
+                                        " may read, write and delete all topics");
+  // A refusal would keep an upgraded node down, because no supervisor restarts it.
+  const bool is_upgraded = storage::FileExists(storage::FloorPath(config.data_dir)) &&
+                           !storage::ReadFoundingNodes(config.data_dir).has_value();
+  if (!config.insecure && !is_upgraded) {
+    return ConfigError(
+        kBadConfig,
+        absl::StrCat("Without TLS, ", risk, ". Give --tls-dir, or --insecure if that is meant."));
+  }
+  LOG(WARNING) << risk << ", because this node has no --tls-dir";
   return std::nullopt;
 }
 
@@ -197,12 +208,16 @@ std::optional<FatalError> NodeSecurity::Bind(NodeId node) {
   return AsConfigError(CheckNames(node_files_));
 }
 
-std::optional<FatalError> NodeSecurity::BindDirectory(NodeId node) {
-  if (auto error = Bind(node)) return error;
+void NodeSecurity::NoteInDirectory() {
+  if (is_noted_) return;
   SecurityFile noted;
-  if (auto error = LoadSecurityFile(serve_.data_dir, &noted)) return error;
-  if (std::exchange(noted.has_run_with_tls, true)) return std::nullopt;
-  return SaveSecurityFile(serve_.data_dir, noted);
+  std::optional<FatalError> error = LoadSecurityFile(serve_.data_dir, &noted);
+  if (!error.has_value() && !std::exchange(noted.has_run_with_tls, true)) {
+    error = SaveSecurityFile(serve_.data_dir, noted);
+  }
+  is_noted_ = !error.has_value();
+  if (is_noted_) return;
+  LOG_FIRST_N(WARNING, 1) << error->message;
 }
 
 void NodeSecurity::WatchJwtKeys(std::function<absl::Status(const std::string&)> take) {

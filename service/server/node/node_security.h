@@ -2,7 +2,7 @@
 // files change. It gives them to the client port, to the peer port and to the channels that this
 // process dials.
 //
-// Thread: any. Load, Bind and WatchJwtKeys may block on the files.
+// Thread: any. Load, Bind, NoteInDirectory and WatchJwtKeys may block on the files.
 
 #pragma once
 
@@ -36,9 +36,9 @@ class NodeSecurity {
   using Pause = std::function<void(Duration)>;
 
   // Reads and checks the files. Leaves `security` null if the node has no --tls-dir. Returns
-  // BAD_CONFIG for a faulty file, and for a data directory that has run with TLS if TLS is off now.
-  // With a `pause`, it waits while a certificate has expired or is not valid yet. `config` and
-  // `clock` must outlive the result.
+  // BAD_CONFIG for a faulty file, and for a data directory that has run with TLS if TLS is off now,
+  // and for plaintext beyond loopback without --insecure. With a `pause`, it waits while a
+  // certificate has expired or is not valid yet. `config` and `clock` must outlive the result.
   static std::optional<FatalError> Load(const ServeConfig& config, const Clock& clock,
                                         const Pause& pause,
                                         std::unique_ptr<NodeSecurity>* security);
@@ -46,8 +46,9 @@ class NodeSecurity {
   // From now on the certificate must be valid for this node id; 0 means that the node has none yet.
   // Returns BAD_CONFIG if the current certificate is not.
   std::optional<FatalError> Bind(NodeId node);
-  // Like Bind, and notes in the data directory that it has run with TLS. The store must be open.
-  std::optional<FatalError> BindDirectory(NodeId node);
+  // Notes in the data directory that it has run with TLS. Call it, from one thread, while the node
+  // knows its cluster: a node that got TLS too early never does, and must be able to go back.
+  void NoteInDirectory();
 
   // Starts the thread that calls Round.
   void Start();
@@ -87,6 +88,7 @@ class NodeSecurity {
   const Clock& clock_;
   transport::PortCertificates client_port_;
   transport::PortCertificates peer_port_;
+  bool is_noted_ = false;
 
   // Held while files are read.
   Mutex mutex_;

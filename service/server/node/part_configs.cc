@@ -7,6 +7,7 @@
 #include "service/controller/api/catalog_api.h"
 #include "service/server/node/security_file.h"
 #include "service/server/process/version.h"
+#include "storage/directory/format.h"
 
 namespace quorum::server {
 namespace {
@@ -26,6 +27,7 @@ controller::ControllerConfig ControllerConfigOf(const ServeConfig& config,
   made.cluster_id = node.cluster_id;
   made.self = node.key();
   made.first_admins = ReadFirstAdmins(config.data_dir);
+  made.founding_nodes = storage::ReadFoundingNodes(config.data_dir).value_or(1);
   made.incarnation = node.incarnation;
   made.lane_count = node.lanes;
   static_assert(kAddressSizeMax <= controller::kEndpointTextMax);

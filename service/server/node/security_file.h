@@ -1,6 +1,6 @@
 // The file `security` of a data directory. It is text, with one `KEY=VALUE` or `KEY` in a line:
 //
-//   tls                    the directory has been served with TLS
+//   tls                    the directory has reached its cluster with TLS
 //   admin=PRINCIPAL        a first administrator (format --admin); may be repeated
 //   admin-token-sha256=HEX the hash of the first administrator's token
 //

@@ -212,7 +212,7 @@ std::optional<FatalError> Server::Node::OpenStore() {
   store_state = store->recovered();
   store->KeepFreeOfImages(FloorOfImages(config.disk_free_min));
   if (trace != nullptr) trace->SetProcess(identity().node, identity().incarnation);
-  return security == nullptr ? std::nullopt : security->BindDirectory(identity().node);
+  return security == nullptr ? std::nullopt : security->Bind(identity().node);
 }
 
 void Server::Node::MakeTransport() {
@@ -372,7 +372,8 @@ void Server::Node::StartThreads() {
 
 MonoTime Server::Node::RunController() {
   const MonoTime next = controller->RunOnce();
-  caught_up = controller->caught_up() && controller->registered();
+  const bool is_current = controller->caught_up() && controller->registered();
+  if (caught_up.exchange(is_current) != is_current) files_thread.Wake();
   return next;
 }
 
@@ -383,6 +384,7 @@ MonoTime Server::Node::WatchSyncs() {
 }
 
 MonoTime Server::Node::KeepFiles() {
+  if (security != nullptr && caught_up) security->NoteInDirectory();
   peers_file->Save();
   files->Round(clock.Now());
   if (!files->lost_vital().empty()) disk_space_thread.Wake();

@@ -58,6 +58,8 @@ struct ServeConfig {
   bool advertise_to_clients = true;
   // Absent without --tls-dir. With it, the two addresses above are those of the client port.
   std::optional<transport::SecurityConfig> security;
+  // Without `security`, the node may listen beyond loopback.
+  bool insecure = false;
   // Only with `security`, whose members for JWTs are then empty.
   std::optional<KubeKeysConfig> kube_keys;
   // Addresses of nodes that may know the cluster. A node that joins needs a live one.

@@ -13,7 +13,7 @@ import case_report
 import operations_document
 from local_cluster import wait_until
 from mock_apiserver import MockApiserver, make_certificate
-from started_programs import AS_PROCESS_ONE, QUORUMD, Program, ProgramsTest, ctl, page
+from started_programs import AS_PROCESS_ONE, QUORUMCTL, QUORUMD, Program, ProgramsTest, ctl, page
 
 MARK = "demo-founded"
 WITNESSES = "--found-with=127.0.0.2:7201,127.0.0.3:7201"
@@ -75,10 +75,17 @@ class FounderTest(ProgramsTest):
         nodes[3] = self.start_witness(3)
         self.expect_end(founder, FOUNDS)
         self.assertIn(self.marked_directory(), founder.log())
+        nodes[3].stop()
         nodes[1] = self.serve(1)
+        nodes[2].await_log("ready node=")
+        early = self.start([QUORUMCTL, "--bootstrap=127.0.0.1:7101", "topic", "create", "orders",
+                            "--timeout=2s"])
+        self.assertNotEqual(early.wait(), 0)
+        self.assertIn("name the number of replicas", early.log())
+        nodes[3] = self.serve(3)
+        ctl("127.0.0.1:7101", "topic", "create", "orders")
         for node in nodes.values():
             node.await_log("ready node=")
-        ctl("127.0.0.1:7101", "topic", "create", "orders")
         ctl("127.0.0.1:7101", "append", "orders:0", "first")
 
         # All volumes are away, and the witnesses have new ones.

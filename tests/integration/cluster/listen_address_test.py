@@ -45,7 +45,8 @@ class ListenAddressTest(ProgramsTest):
         program, _, *identity = self.quorumd("serve", 1)
         flags = Path(self.folder, "quorumd.flags")
         flags.write_text("\n".join(
-            [*identity, f"--listen-address={host}:7101", f"--http-address={http_host}:7201", ""]))
+            [*identity, f"--listen-address={host}:7101", f"--http-address={http_host}:7201",
+             "--insecure", ""]))
         line = re.search(r"(?m)^ExecStart=\S+ (.*)", UNIT.read_text())[1]
         return self.start([program, *line.replace("/etc/quorum", self.folder).split()])
 
@@ -78,14 +79,16 @@ class ListenAddressTest(ProgramsTest):
 
     def test_a_node_waits_only_if_it_is_asked_to(self):
         for host in (LATE, "db1"):
-            node = self.start([*self.quorumd("serve", 1), f"--listen-address={host}:7101"])
+            node = self.start([*self.quorumd("serve", 1), f"--listen-address={host}:7101",
+                               "--insecure"])
             self.assertEqual(node.wait(), 2)
 
     def test_only_a_name_that_hides_loopback_gets_a_warning(self):
         self.add_address()
         self.hosts.write_text(f"127.0.0.1 localhost\n127.0.1.1 db1 both\n{LATE} db2 both\n")
         for host in ("db1", "db2", "both", "localhost", "127.0.1.1"):
-            node = self.start([*self.quorumd("serve", 1), f"--listen-address={host}:7101"])
+            node = self.start([*self.quorumd("serve", 1), f"--listen-address={host}:7101",
+                               "--insecure"])
             node.await_log("ready node=")
             node.stop()
             with self.subTest(host):

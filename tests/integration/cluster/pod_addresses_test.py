@@ -15,7 +15,7 @@ import operations_document
 from local_cluster import wait_until
 from started_programs import Program, ProgramsTest, ctl, page
 
-EVERYWHERE = ["--listen-address=[::]:7101", "--http-address=[::]:7201"]
+EVERYWHERE = ["--listen-address=[::]:7101", "--http-address=[::]:7201", "--insecure"]
 ALARMS = ("quorum_misrouted_answers_total", "quorum_refused_claims_total")
 
 
@@ -44,7 +44,7 @@ class PodAddressesTest(ProgramsTest):
             self.assertEqual(self.start(words).wait(), 0)
 
     def serve_at(self, node: int, host: str, *flags: str) -> Program:
-        ports = [f"--listen-address={host}:7101", f"--http-address={host}:7201"]
+        ports = [f"--listen-address={host}:7101", f"--http-address={host}:7201", "--insecure"]
         return self.serve(node, *ports, *flags)
 
     def start_three(self) -> dict[int, Program]:

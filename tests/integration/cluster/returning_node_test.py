@@ -103,7 +103,7 @@ class ReturningNodeTest(unittest.TestCase):
 
     def start(self, node):
         words = [QUORUMD, *self.identity(node), f"--advertised-address={name(node)}",
-                 f"--listen-address={self.hosts[f'n{node}']}:{PORT}"]
+                 f"--listen-address={self.hosts[f'n{node}']}:{PORT}", "--insecure"]
         with open(self.folder / f"log{node}", "wb") as log:
             return self.spawn(words, log)
 

@@ -117,12 +117,31 @@ class StartTest(unittest.TestCase):
     def test_warnings(self) -> None:
         """Case 7: S15."""
         self.assertEqual(self.assert_taken(), "")
-        self.assertIn("has no --tls-dir",
-                      self.assert_taken("--listen-address=0.0.0.0:1", "--advertised-address=a:1"))
         self.assertIn("does not name the advertised host other",
                       self.assert_taken(*self.tls, "--advertised-address=other:1"))
         os.chmod(f"{self.authority.folder}/node-1/tls.key", 0o644)
         self.assertIn("every user of this machine may read", self.assert_taken(*self.tls))
+
+    def test_plaintext_beyond_loopback_needs_consent(self) -> None:
+        everywhere = ["--listen-address=0.0.0.0:1", "--advertised-address=a:1"]
+        self.assert_refused("or --insecure", *everywhere, "--check-config")
+        run("format", *self.node[1:3], "--node-id=1", "--join")
+        self.assert_refused("or --insecure", *everywhere)
+        self.assertIn("has no --tls-dir", self.assert_taken(*everywhere, "--insecure"))
+        self.assertEqual(run("dev", everywhere[0], "--check-config").returncode, 0)
+        # Earlier releases wrote no such file, and a repeated format adds none.
+        Path(self.folder, "data1", "founding_nodes").unlink()
+        run("format", *self.node[1:3], "--node-id=1", "--join")
+        self.assertIn("has no --tls-dir", self.assert_taken(*everywhere))
+
+    def test_a_node_that_has_not_reached_its_cluster_with_tls_may_go_back(self) -> None:
+        run("format", *self.node[1:3], "--node-id=1", "--join")
+        words = [QUORUMD, *self.node, *self.tls, f"--bootstrap=127.0.0.1:{free_port()}"]
+        with subprocess.Popen(words, stderr=subprocess.PIPE, text=True) as node:
+            self.assertTrue(any("not ready" in line for line in node.stderr))
+            node.terminate()
+            node.communicate()
+        self.assert_taken()
 
     def test_a_faulty_jwks_fails_the_check(self) -> None:
         issuer = Issuer(f"{self.folder}/issuer")

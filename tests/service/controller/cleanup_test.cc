@@ -303,7 +303,7 @@ TEST_F(CleanupTest, LeadSettings_OutOfRangeOrAtOdds_AreRefused) {
                                        {{"lead.standbys", "yes"}}};
   for (const topics::TopicConfig& config : wrong) EXPECT_EQ(Alter("jobs", config).field, "config");
   EXPECT_EQ(Alter("jobs", {{"lead.timeout.ms", ""}, {"lead.grace.ms", ""}}).topic->policy,
-            CleanupPolicy());
+            topics::NewTopicPolicy());
 }
 
 TEST_F(CleanupTest, BadSettings_AreRefused) {

@@ -56,7 +56,10 @@ topics::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world
     policy.lead = {static_cast<uint32_t>(settings.timeout / kMs),
                    static_cast<uint32_t>(settings.grace / kMs), settings.standbys ? 1u : 0u};
   }
-  return topics::FormatTopicConfig(policy);
+  topics::TopicConfig config = topics::FormatTopicConfig(policy);
+  // The controller would choose another grace than the one that this text omits.
+  if (options.lead.members > 0) config["lead.grace.ms"] = std::to_string(policy.lead.grace_ms);
+  return config;
 }
 
 Topics::Topics(World* world, const std::vector<std::unique_ptr<SimNode>>* nodes, Prng prng)
