@@ -248,8 +248,6 @@ enum class Plant {
   kStampIsLookedUpEarly,
   // An attempt on the node that has taken the write lacks the stamp.
   kLocalAttemptIsUnstamped,
-  // A write goes to an older leader as a plain Txn after an attempt with an unknown outcome.
-  kFallbackAfterUnknown,
   // A write of keys is reported as refused after an attempt with an unknown outcome.
   kTxnRefusalHidesUnknown,
   // Concurrent writes get the same stamp.

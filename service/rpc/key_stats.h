@@ -76,8 +76,8 @@ struct KeyStats {
   uint64_t stalled_watches = 0;
   // The attempts of writes that were repeated after an unknown outcome.
   uint64_t repeated_writes = 0;
-  // The writes that could not be repeated, for lack of a stamp or because of an older leader:
-  // those that have succeeded, and those whose outcome is unknown.
+  // The writes that could not be repeated, for lack of a stamp: those that have succeeded, and
+  // those whose outcome is unknown.
   uint64_t unstamped_writes = 0;
   uint64_t unknown_unstamped_writes = 0;
   // The topics with a table or a watcher, by id.

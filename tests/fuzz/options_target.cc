@@ -100,7 +100,7 @@ Rewritten RewriteShown(absl::string_view input) {
   return std::string(input);
 }
 
-absl::StatusOr<server::FlagFile> ParseFlags(absl::string_view bytes) {
+absl::StatusOr<std::vector<server::Setting>> ParseFlags(absl::string_view bytes) {
   text::StringSource source(bytes);
   return server::ParseFlagFile(source);
 }
@@ -123,14 +123,10 @@ std::string Quoted(const std::vector<server::Setting>& settings) {
 Rewritten CheckFlagFile(absl::string_view input) {
   const auto file = ParseFlags(input);
   if (!file.ok()) return Refused(file.status());
-  const std::string quoted = Quoted(file->settings);
-  // A file without blanks, quotes and backslashes means the same as it did to the releases.
-  if (input.find_first_of(" \t\v\f\r\"'\\") == absl::string_view::npos) {
-    CHECK_EQ(quoted, Quoted(file->verbatim));
-  }
+  const std::string quoted = Quoted(*file);
   const auto again = ParseFlags(quoted);
   // The quotes may shift zero bytes so that the file looks like UTF-16.
-  if (!absl::IsFailedPrecondition(again.status())) CHECK_EQ(Quoted(again.value().settings), quoted);
+  if (!absl::IsFailedPrecondition(again.status())) CHECK_EQ(Quoted(again.value()), quoted);
   return std::string(input);
 }
 

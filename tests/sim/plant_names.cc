@@ -127,7 +127,6 @@ constexpr NamedPlant kPlants[] = {
     {"StampIsNotLookedUp", Plant::kStampIsNotLookedUp},
     {"StampIsLookedUpEarly", Plant::kStampIsLookedUpEarly},
     {"LocalAttemptIsUnstamped", Plant::kLocalAttemptIsUnstamped},
-    {"FallbackAfterUnknown", Plant::kFallbackAfterUnknown},
     {"TxnRefusalHidesUnknown", Plant::kTxnRefusalHidesUnknown},
     {"SlotIsShared", Plant::kSlotIsShared},
     {"RelayKeepsDuplicateMark", Plant::kRelayKeepsDuplicateMark},

@@ -149,7 +149,6 @@ constexpr KnownPlant kKnownPlants[] = {
     {"StampIsNotLookedUp", kFirstKeySeed + 22},
     {"StampIsLookedUpEarly", kFirstKeySeed + 110},
     {"LocalAttemptIsUnstamped", kFirstKeySeed + 24},
-    {"FallbackAfterUnknown", kFirstKeySeed + 122},
     {"TxnRefusalHidesUnknown", kFirstKeySeed + 12},
     {"SlotIsShared", kFirstKeySeed + 6},
     {"RelayKeepsDuplicateMark", kFirstKeySeed + 12},

@@ -97,8 +97,7 @@ class Refill : public RoutedCall {
         [this, self = shared_from_this()](const grpc::Status& status,
                                           const v1::RefillReplicaResponse&) {
           if (LeaveWrongPort(RpcStatusOf(status))) return Ended(AttemptResult::kNotSent);
-          const bool older = status.error_code() == grpc::StatusCode::UNIMPLEMENTED;
-          End(older ? StatusOfVerdict(shard::RefillVerdict::kLevelTooLow, request_) : status);
+          End(status);
         });
   }
 

@@ -90,15 +90,6 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
   void Complete(Asked* forwarded) const override {
     forwarded->set_topic_id(partition().id.topic.value());
   }
-
-  void OnForwarded(const google::rpc::Status& status, const Outcome& theirs) override {
-    if (status.code() == static_cast<int>(grpc::StatusCode::UNIMPLEMENTED)) {
-      return FailEntry(CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
-                                 "the leader runs a version that cannot trim: update all nodes, "
-                                 "and run: quorumctl cluster upgrade"));
-    }
-    PartitionChange::OnForwarded(status, theirs);
-  }
 };
 
 }  // namespace

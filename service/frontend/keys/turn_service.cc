@@ -93,12 +93,7 @@ class RoutedWait final : public RoutedCall {
     status_ = status;
     call_.response->set_called(called);
     if (status.ok()) return Ended(AttemptResult::kDone);
-    // After UNIMPLEMENTED or THROTTLED the caller acquires without the queue, so it must see them.
-    if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
-      status_ = {status.error_code(),
-                 "AwaitTurn needs quorumd 0.8.0 or later on the leader: acquire without `turn`"};
-      return Ended(AttemptResult::kRefused);
-    }
+    // After THROTTLED the caller acquires without the queue, so it must see that.
     const google::rpc::Status error = RpcStatusOf(status);
     Ended(ResultOf(error, ErrorInfoOf(error).has_value()));
   }

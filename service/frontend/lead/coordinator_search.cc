@@ -53,11 +53,6 @@ class CoordinatorSearch : public RoutedCall {
 
   void OnForwardFailed(const grpc::Status& status) {
     const google::rpc::Status error = RpcStatusOf(status);
-    if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
-      return Fail(CallError(v1::ERROR_REASON_NOT_IMPLEMENTED,
-                            "the leader of partition 0 runs a release without Lead: update it"),
-                  AttemptResult::kRefused);
-    }
     status_ = ErrorInfoOf(error).has_value() ? status : CoordinatorLost().ToGrpc();
     Ended(ResultOf(error, ErrorInfoOf(error).has_value()));
   }

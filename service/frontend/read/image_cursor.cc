@@ -21,8 +21,7 @@ namespace {
 // A token holds a checksum of the rest (4 bytes), the topic id (8), the index of the partition (4),
 // the position (8), the taken records (4), and then the id of the image.
 //
-// A token may name taken bytes instead of records. Its checksum is inverted then, so that a node
-// with an older program refuses it, instead of sending these bytes again.
+// A token may name taken bytes instead of records. Its checksum is inverted then.
 constexpr size_t kTokenHeadBytes = 28;
 constexpr size_t kReadBytesMin = 4 << 10;
 

@@ -276,8 +276,7 @@ void PartitionTail::RelayOr(const grpc::Status& status, shard::Stall stall) {
 void PartitionTail::OnRelayEnded(const grpc::Status& status) {
   std::optional<v1::TailRequest> rest = ResumeRequestIn(status);
   if (!rest.has_value()) return sink_->End(status);
-  // The relay has asked for its own interval, and a node with an older program drops `as_text`.
-  rest->set_as_text(request_.as_text());
+  // The relay has asked for its own interval.
   EncodeDuration(reader_->plan().start().progress_interval, rest->mutable_progress_interval());
   TailStart start;
   if (CheckTail(*rest, &start).has_value()) return sink_->End(status);

@@ -173,9 +173,8 @@ void TailRelay::OnSourceEnd(uint64_t source, const grpc::Status& status) {
     if (link_ == nullptr || link_has_begun_) {
       end_ = status;
     } else {
-      // The link is full, the replica takes no new readers, or the node's release lacks TailMany.
-      const bool is_older = status.error_code() == grpc::StatusCode::UNIMPLEMENTED;
-      joins_after_ = is_older ? kNever : parts_.clock.Now() + kRefusalPause;
+      // The link is full, or the replica takes no new readers.
+      joins_after_ = parts_.clock.Now() + kRefusalPause;
     }
     LeaveSource();
   }

@@ -135,11 +135,8 @@ class CatalogChange : public RoutedCall {
       this->Ended(AttemptResult::kDone);
     };
     int64_t position = 0;
-    if (absl::SimpleAtoi(trailers_[kCatalogPositionKey], &position)) {
-      return AwaitGoal(parts_, shorter, {Offset(position)}, done);
-    }
-    // A controller of an earlier release names no position, so it is asked for its high watermark.
-    AwaitCurrentCatalog(parts_, shorter, done);
+    if (!absl::SimpleAtoi(trailers_[kCatalogPositionKey], &position)) position = 0;
+    AwaitGoal(parts_, shorter, {Offset(position)}, done);
   }
 
   void Answer() override { steps_.done(status_, std::move(response_)); }

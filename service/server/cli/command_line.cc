@@ -1,7 +1,5 @@
 #include "service/server/cli/command_line.h"
 
-#include <gflags/gflags.h>
-
 #include <algorithm>
 #include <cstddef>
 #include <string>
@@ -31,27 +29,21 @@ struct PlacedSetting : Setting {
 
 using PlacedSettings = std::vector<PlacedSetting>;
 
-// All settings in their order, for each of the two ways to read flag files (flag_file.h).
-struct Readings {
-  PlacedSettings settings;
-  PlacedSettings verbatim;
-};
-
-std::optional<FatalError> AddFlagFile(const std::string& path, Readings* readings) {
+std::optional<FatalError> AddFlagFile(const std::string& path, PlacedSettings* settings) {
   const auto source = text::DescriptorSource::Open(path);
-  absl::StatusOr<FlagFile> file = source.ok() ? ParseFlagFile(**source) : source.status();
+  absl::StatusOr<std::vector<Setting>> file =
+      source.ok() ? ParseFlagFile(**source) : source.status();
   if (!file.ok()) {
     return ConfigError(kUsage, absl::StrCat("The flag file ", text::Shown(path),
                                             " cannot be read: ", file.status().message()));
   }
-  for (Setting& setting : file->settings) readings->settings.push_back({std::move(setting), path});
-  for (Setting& setting : file->verbatim) readings->verbatim.push_back({std::move(setting), path});
+  for (Setting& setting : *file) settings->push_back({std::move(setting), path});
   return std::nullopt;
 }
 
 // Adds the flag at `index`. The next argument is its value if it needs one and has none.
 std::optional<FatalError> AddFlag(const std::vector<std::string>& arguments, size_t* index,
-                                  const std::vector<Flag>& table, Readings* readings) {
+                                  const std::vector<Flag>& table, PlacedSettings* settings) {
   Setting setting = SplitSetting(arguments[*index]);
   const bool is_file = setting.name == "flagfile";
   if (!setting.value.has_value() && (is_file || FlagNeedsValue(setting.name, table))) {
@@ -60,9 +52,8 @@ std::optional<FatalError> AddFlag(const std::vector<std::string>& arguments, siz
     }
     setting.value = arguments[++*index];
   }
-  if (is_file) return AddFlagFile(*setting.value, readings);
-  readings->settings.push_back({setting, ""});
-  readings->verbatim.push_back({setting, ""});
+  if (is_file) return AddFlagFile(*setting.value, settings);
+  settings->push_back({setting, ""});
   return std::nullopt;
 }
 
@@ -83,46 +74,10 @@ std::optional<FatalError> SetFlags(const PlacedSettings& settings, Flags* flags)
   return std::nullopt;
 }
 
-bool AreAccepted(const PlacedSettings& settings) {
-  const gflags::FlagSaver restores_the_flags_of_glog;
-  Flags trial;
-  return !SetFlags(settings, &trial).has_value();
-}
-
 std::string LastValue(const PlacedSettings& settings, const std::string& name) {
   const auto last = std::find_if(settings.rbegin(), settings.rend(),
                                  [&name](const Setting& setting) { return setting.name == name; });
   return last == settings.rend() ? "" : last->value.value_or("");
-}
-
-// Whether the settings name a node that an earlier release has formatted from its reading of a
-// flag file, and that today's reading would not start.
-bool NeedsVerbatim(const Readings& readings) {
-  const std::string data_dir = LastValue(readings.verbatim, "data_dir");
-  const std::string cluster_id = LastValue(readings.verbatim, "cluster_id");
-  const bool only_verbatim_fits =
-      data_dir != LastValue(readings.settings, "data_dir") || !AreAccepted(readings.settings);
-  if (!only_verbatim_fits && cluster_id == LastValue(readings.settings, "cluster_id")) return false;
-  if (!AreAccepted(readings.verbatim)) return false;
-  const FormattedCluster found = FindFormattedCluster(data_dir);
-  if (!found.id.has_value()) return found.formatted && only_verbatim_fits;
-  return cluster_id.empty() || found.id == cluster_id;
-}
-
-std::string VerbatimWarning(const Readings& readings) {
-  // The first difference is the cause. Both readings have the same settings before it.
-  const auto same = [](const Setting& a, const Setting& b) {
-    return a.name == b.name && a.value == b.value;
-  };
-  const auto cause = std::mismatch(readings.verbatim.begin(), readings.verbatim.end(),
-                                   readings.settings.begin(), readings.settings.end(), same)
-                         .first;
-  return absl::StrCat(
-      cause == readings.verbatim.end() ? "" : cause->Place(),
-      "Quotes, comments and further flags in a line count as parts of its value, because an "
-      "earlier release has formatted the node so. To end this warning, write --cluster-id='",
-      text::Shown(LastValue(readings.verbatim, "cluster_id")), "' and --data-dir='",
-      text::Shown(LastValue(readings.verbatim, "data_dir")), "', each in a line of its own.");
 }
 
 // A doubtful value is refused before it gets onto a disk. A node that exists only warns of it.
@@ -148,14 +103,14 @@ std::optional<FatalError> ParseCommandLine(const std::vector<std::string>& argum
                                            CommandLine* result, Flags* flags) {
   *result = CommandLine();
   const std::vector<Flag> table = AllFlags(flags);
-  Readings readings;
+  PlacedSettings settings;
   for (size_t index = 0; index < arguments.size(); ++index) {
     const std::string& argument = arguments[index];
     result->help = argument == "--help" || argument == "-h" || argument == "help";
     result->version = argument == "--version";
     if (result->help || result->version) break;
     if (argument.size() > 1 && argument[0] == '-') {
-      if (auto error = AddFlag(arguments, &index, table, &readings)) return error;
+      if (auto error = AddFlag(arguments, &index, table, &settings)) return error;
     } else if (!std::exchange(result->verb_given, true)) {
       result->verb = absl::AsciiStrToLower(argument);
     } else {
@@ -164,12 +119,8 @@ std::optional<FatalError> ParseCommandLine(const std::vector<std::string>& argum
                                                             : argument);
     }
   }
-  if (NeedsVerbatim(readings)) {
-    result->warnings.push_back(VerbatimWarning(readings));
-    return SetFlags(readings.verbatim, flags);
-  }
-  if (auto error = SetFlags(readings.settings, flags)) return error;
-  return JudgeDoubts(readings.settings, &result->warnings);
+  if (auto error = SetFlags(settings, flags)) return error;
+  return JudgeDoubts(settings, &result->warnings);
 }
 
 }  // namespace quorum::server

@@ -7,8 +7,7 @@
 // (flag_file.h). If a flag is set several times, the last setting counts. Without a verb, `serve`
 // is run.
 //
-// A node that an earlier release has formatted from a misread flag file keeps that reading. So the
-// parser looks into the data directory if a flag file has two readings, or a doubtful value.
+// The parser looks into the data directory if a flag file has a doubtful value.
 //
 // Thread: main's, before any other is started.
 

@@ -163,10 +163,9 @@ Setting SplitSetting(string_view word) {
   return setting;
 }
 
-absl::StatusOr<FlagFile> ParseFlagFile(text::ByteSource& source) {
+absl::StatusOr<std::vector<Setting>> ParseFlagFile(text::ByteSource& source) {
   text::LineReader reader(source, {kFlagLineBytesMax});
   SettingCollector collector;
-  FlagFile file;
   size_t bytes = 0;
   while (!reader.ended()) {
     const std::optional<text::Line> line = reader.Next();
@@ -177,23 +176,18 @@ absl::StatusOr<FlagFile> ParseFlagFile(text::ByteSource& source) {
           absl::StrCat("line ", line->number, " exceeds the limit of 1 MiB for the file"));
     }
     const string_view whole = absl::StripAsciiWhitespace(line->text);
-    if (!whole.empty() && whole.front() != '#') {
-      file.verbatim.push_back(SplitSetting(whole));
-      file.verbatim.back().line = line->number;
-    }
     // Some editors end a line with a carriage return alone.
     for (const string_view part : absl::StrSplit(whole, '\r')) {
       const absl::Status added = collector.Add(absl::StripAsciiWhitespace(part), line->number);
       if (!added.ok()) return added;
     }
-    if (std::max(collector.size(), file.verbatim.size()) > kFlagFileSettingsMax) {
+    if (collector.size() > kFlagFileSettingsMax) {
       return absl::OutOfRangeError(absl::StrCat("line ", line->number, " exceeds the limit of ",
                                                 kFlagFileSettingsMax, " flags"));
     }
   }
   if (!reader.status().ok()) return reader.status();
-  file.settings = collector.Finish();
-  return file;
+  return collector.Finish();
 }
 
 }  // namespace quorum::server

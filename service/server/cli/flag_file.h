@@ -7,9 +7,6 @@
 //
 // Unlike in a shell, a value may contain blanks without quotes, and nothing is expanded.
 //
-// Releases up to 0.1.0 took all of a line after its first '=' as the value, also a comment. Some
-// nodes have such a value on their disk, so the parser also returns the file as they parsed it.
-//
 // Thread: a pure function of the bytes. It does not know which flags exist.
 
 #pragma once
@@ -45,14 +42,8 @@ struct Setting {
 // Splits "--name=value", "-name=value" or "--name" at the first '='.
 Setting SplitSetting(absl::string_view word);
 
-struct FlagFile {
-  std::vector<Setting> settings;
-  // One setting for each line, as releases up to 0.1.0 parsed it.
-  std::vector<Setting> verbatim;
-};
-
 // Accepts any bytes, and stops at the first line that is wrong. An error names that line, but not
 // the file.
-absl::StatusOr<FlagFile> ParseFlagFile(text::ByteSource& source);
+absl::StatusOr<std::vector<Setting>> ParseFlagFile(text::ByteSource& source);
 
 }  // namespace quorum::server

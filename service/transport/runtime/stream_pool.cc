@@ -131,7 +131,6 @@ class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
       : channel_(std::move(channel)), path_(std::move(path)), idle_max_(idle_max) {}
 
   void Start(const std::shared_ptr<Call>& call) {
-    if (lacks_streams_) return StartAlone(call);
     if (channel_->GetState(/*try_to_connect=*/false) != GRPC_CHANNEL_READY) EndIdle(false);
     while (const std::shared_ptr<PooledStream> idle = TakeIdle()) {
       if (StartOn(idle, call)) return;
@@ -166,10 +165,6 @@ class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
                         [self = shared_from_this(), stream, call](
                             const grpc::Status& status, const grpc::ByteBuffer& answer,
                             const std::string& peer, bool more) {
-                          if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
-                            self->lacks_streams_ = true;
-                            return self->StartAlone(call);
-                          }
                           if (status.ok() && !more) self->PutIdle(stream);
                           // The idle streams of a broken connection may not know it yet. A call on
                           // one of them would look like a second broken connection.
@@ -177,17 +172,6 @@ class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
                             self->EndIdle(false);
                           call->done(status, answer, peer);
                         });
-  }
-
-  void StartAlone(const std::shared_ptr<Call>& call) {
-    const auto context = std::make_shared<grpc::ClientContext>();
-    StartUnaryBytes(
-        call->calls, channel_, path_, call->request, call->timeout,
-        [self = shared_from_this(), call, context](const PeerAnswer& answer) {
-          if (!answer.status.ok()) self->lacks_streams_ = false;
-          call->done(answer.status, answer.message, context->peer());
-        },
-        context);
   }
 
   std::shared_ptr<PooledStream> TakeIdle() {
@@ -214,7 +198,6 @@ class StreamPool::Pool : public std::enable_shared_from_this<Pool> {
   const std::shared_ptr<grpc::Channel> channel_;
   const std::string path_;
   const Duration idle_max_;
-  std::atomic<bool> lacks_streams_{false};
   Mutex mutex_;
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
   // Bounded by the calls that were outstanding at one time.

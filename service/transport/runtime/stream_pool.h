@@ -1,6 +1,5 @@
 // StreamPool sends the unary calls of one method to one node over reusable gRPC streams. It opens a
-// further stream for each call that finds none idle. An older node answers UNIMPLEMENTED, and then
-// gets unary calls until one of them fails, as it does when the node restarts.
+// further stream for each call that finds none idle.
 //
 // Thread: any. Completions run as those of StartUnary.
 

@@ -95,17 +95,6 @@ TEST_F(TailRelayTest, ABacklogKeepsItsOwnStream) {
   EXPECT_EQ(world_.Relayed(), Calls{"TailMany"});
 }
 
-TEST_F(TailRelayTest, AnOlderNodeGetsPlainTails) {
-  world_.lacks_many = true;
-  Append(1);
-  TailClient& client = world_.Tail(1, TailAt(0));
-  world_.Run(Seconds(100));
-  Append(1);
-  EXPECT_EQ(world_.Relayed(), Calls{"Tail"});
-  EXPECT_EQ(client.tail().offsets, OffsetRange(0, 4));
-  EXPECT_EQ(client.tail().end, "");
-}
-
 TEST_F(TailRelayTest, ATailThatTheSharedStreamRefusesKeepsItsOwn) {
   ClientLimits limits;
   limits.entries_max = 1;

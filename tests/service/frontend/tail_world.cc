@@ -422,10 +422,7 @@ std::unique_ptr<Workers> TailWorld::StartWorkers(size_t /*threads*/) {
 
 std::shared_ptr<TailWorld::Call> TailWorld::Dial(int32_t node, const std::string& path,
                                                  const std::string& principal, bool relayed) {
-  Service::Handler handler = nodes_.at(node)->service.handlers().at(path);
-  if (relayed && lacks_many && path == PathOf<v1::TailManyRequest>()) {
-    handler = [](ServerCall& call) { call.Finish({grpc::StatusCode::UNIMPLEMENTED, ""}); };
-  }
+  const Service::Handler handler = nodes_.at(node)->service.handlers().at(path);
   const std::string name =
       absl::StrCat(path.substr(path.rfind('/') + 1), principal.empty() ? "" : " ", principal);
   const auto call = std::make_shared<Call>(*this, handler, relayed ? name : "");

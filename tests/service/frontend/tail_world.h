@@ -121,8 +121,6 @@ class TailWorld : public Clock, public Scheduler {
   ParkingShard log;
   // No message of node 2 reaches node 1.
   bool is_cut = false;
-  // Node 2 runs a release without TailMany.
-  bool lacks_many = false;
   // No caller may read these topics.
   std::set<std::string> denied;
   // The timers that have fired.

@@ -120,31 +120,21 @@ TEST_F(CommandLineTest, ANodeOfThisVersionReadsItsFileAsAShellWould) {
   EXPECT_THAT(line_.warnings, testing::IsEmpty());
 }
 
-TEST_F(CommandLineTest, ANodeWithAMisreadIdKeepsIt) {
+TEST_F(CommandLineTest, SingleQuotesNameAnyIdThatAReleaseHasStored) {
   for (const std::string id : {"prod # east", "\"prod\"", " prod", "prod --node-id=2", "prod \\"}) {
     std::filesystem::remove_all(data_);
     FormatAs(data_, id);
-    ASSERT_EQ(LoadFile("serve", "--cluster-id=" + id + "\n--rack=r\n"), "");
-    EXPECT_EQ(serve_.cluster_id, id);
-    EXPECT_EQ(serve_.node, NodeId(0));
-    EXPECT_THAT(line_.warnings, testing::ElementsAre(Has("line 1: ")));
-    // The form that the warning recommends.
     ASSERT_EQ(LoadFile("serve", "--cluster-id='" + id + "'"), "");
     EXPECT_EQ(serve_.cluster_id, id);
     EXPECT_THAT(line_.warnings, testing::IsEmpty());
   }
 }
 
-TEST_F(CommandLineTest, ANodeWithAMisreadFolderKeepsItAlsoWhileItRuns) {
+TEST_F(CommandLineTest, OnlySingleQuotesMakeACommentAPartOfAFolder) {
   const std::string odd = data_ + " # ssd";
   ASSERT_EQ(LoadFile("serve", "--data-dir=" + odd), "");
   EXPECT_EQ(serve_.data_dir, data_);
-  FormatAs(odd, "c");
-  ASSERT_EQ(LoadFile("serve", "--data-dir=" + odd), "");
-  EXPECT_EQ(serve_.data_dir, odd);
-  std::unique_ptr<storage::DirectoryLock> lock;
-  ASSERT_FALSE(storage::DirectoryLock::Take(odd, &lock));
-  ASSERT_EQ(LoadFile("serve", "--data-dir=" + odd), "");
+  ASSERT_EQ(LoadFile("serve", "--data-dir='" + odd + "'"), "");
   EXPECT_EQ(serve_.data_dir, odd);
 }
 

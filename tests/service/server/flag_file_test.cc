@@ -12,7 +12,7 @@
 namespace quorum::server {
 namespace {
 
-absl::StatusOr<FlagFile> FlagFileOf(const std::string& bytes) {
+absl::StatusOr<std::vector<Setting>> FlagFileOf(const std::string& bytes) {
   text::StringSource source(bytes);
   return ParseFlagFile(source);
 }
@@ -29,8 +29,8 @@ std::string Listed(const std::vector<Setting>& settings) {
 }
 
 std::string SettingsIn(const std::string& bytes) {
-  const absl::StatusOr<FlagFile> file = FlagFileOf(bytes);
-  return file.ok() ? Listed(file->settings) : std::string(file.status().message());
+  const absl::StatusOr<std::vector<Setting>> file = FlagFileOf(bytes);
+  return file.ok() ? Listed(*file) : std::string(file.status().message());
 }
 
 TEST(FlagFileTest, EachHabitOfEditorsAndShellsGivesTheSameFlags) {
@@ -70,14 +70,9 @@ TEST(FlagFileTest, SyntaxThatOnlyAShellKnowsIsDoubted) {
 }
 
 TEST(FlagFileTest, ASettingKnowsItsLine) {
-  const FlagFile file = FlagFileOf("# a\n--a=1,\\\n2 \\\n--b").value();
-  EXPECT_EQ(file.settings.at(0).line, 2);
-  EXPECT_EQ(file.settings.at(1).line, 4);
-}
-
-TEST(FlagFileTest, TheReadingOfTheReleasesIsKept) {
-  EXPECT_EQ(Listed(FlagFileOf("# c\n --a= \"x\" # y \r\n--b=1 --c=2\n--d\n").value().verbatim),
-            "a[ \"x\" # y] b[1 --c=2] d");
+  const std::vector<Setting> file = FlagFileOf("# a\n--a=1,\\\n2 \\\n--b").value();
+  EXPECT_EQ(file.at(0).line, 2);
+  EXPECT_EQ(file.at(1).line, 4);
 }
 
 TEST(FlagFileTest, OtherTextIsRefusedWithItsLine) {

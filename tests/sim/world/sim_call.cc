@@ -298,7 +298,7 @@ void SimCall::Open() {
   server_ = std::make_unique<Server>(this, &listener.scheduler());
   calls_.served_.emplace(id_, shared_from_this());
   listener.scheduler().RunAfter(Duration::zero(), [self = shared_from_this(), &listener] {
-    listener.Serve(self->path_, *self->server_);
+    listener.Serve(self->path_, *self->server_, self->channel_->from() == kOutside);
   });
   PokeServer();
 }

@@ -41,7 +41,7 @@ class CallListener {
  public:
   virtual ~CallListener() = default;
   virtual SimScheduler& scheduler() = 0;
-  virtual void Serve(const std::string& path, transport::ServerCall& call) = 0;
+  virtual void Serve(const std::string& path, transport::ServerCall& call, bool from_client) = 0;
 };
 
 class SimChannel final : public transport::PeerChannel,

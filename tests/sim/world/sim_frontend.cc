@@ -164,9 +164,10 @@ SimFrontend::SimFrontend(World* world, const Parts& parts, Prng prng)
 
 SimFrontend::~SimFrontend() = default;
 
-void SimFrontend::Serve(const std::string& path, transport::ServerCall& call) {
-  if (lacks_commit_ && (services_->commit_service.handlers().count(path) > 0 ||
-                        services_->turn_service.handlers().count(path) > 0)) {
+void SimFrontend::Serve(const std::string& path, transport::ServerCall& call, bool from_client) {
+  if (from_client && lacks_commit_ &&
+      (services_->commit_service.handlers().count(path) > 0 ||
+       services_->turn_service.handlers().count(path) > 0)) {
     return call.Finish({grpc::StatusCode::UNIMPLEMENTED, ""});
   }
   for (const transport::Service* service : services_->all) {

@@ -53,7 +53,7 @@ class SimFrontend final : public CallListener {
   ~SimFrontend() override;
 
   SimScheduler& scheduler() override { return *scheduler_; }
-  void Serve(const std::string& path, transport::ServerCall& call) override;
+  void Serve(const std::string& path, transport::ServerCall& call, bool from_client) override;
 
   transport::KeyStats key_stats() const;
   bool LoadsKeys(PartitionId partition) const;

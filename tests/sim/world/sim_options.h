@@ -259,7 +259,7 @@ struct KeyOptions {
   // Whether most topics have leases, and the longest TTL.
   bool leases = false;
   Duration ttl_max = Duration::zero();
-  // How often a process lacks Commit and AwaitTurn, as one of 0.5.0, and how often a Commit arrives
+  // How often a proxy before a process lacks Commit and AwaitTurn, and how often a Commit arrives
   // late.
   uint64_t without_commit_ppm = 0;
   uint64_t late_commit_ppm = 0;

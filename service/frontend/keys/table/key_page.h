@@ -31,7 +31,7 @@ struct KeyPage {
   google::protobuf::RepeatedPtrField<v1::KeyEntry> entries = {};
   size_t bytes = 0;
   uint64_t scanned_bytes = 0;
-  // The position of the table that was read last. A node of 0.5.0 names none.
+  // The position of the table that was read last.
   std::optional<OffsetAndEpoch> end = std::nullopt;
 
   size_t room() const { return entries_max - static_cast<size_t>(entries.size()); }

@@ -8,7 +8,7 @@ namespace quorum::transport {
 namespace {
 
 constexpr Duration kTurnTime = std::chrono::seconds(1);
-// The libraries of 0.6.0 and 0.7.0 try once they have seen the key absent for up to 0.19 s.
+// A caller that acquires without `turn` needs a moment to see that the key is absent.
 constexpr Duration kSharedTurnTime = std::chrono::milliseconds(300);
 
 }  // namespace

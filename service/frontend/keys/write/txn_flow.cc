@@ -164,7 +164,7 @@ class TxnFlow final : public RoutedCall {
     return placed;
   }
 
-  void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override {
+  void TryAt(NodeId /*target*/, const std::shared_ptr<PeerChannel>& channel) override {
     if (!BeginAttempt()) return;
     const std::optional<ProducerStamp> sent = stamp();
     if (!sent.has_value()) return ForwardPlain(*channel);
@@ -179,10 +179,8 @@ class TxnFlow final : public RoutedCall {
       commit.set_committed_epoch(committed_before_.epoch.value());
     }
     const Duration timeout = MarkForwarded(parts_, options().deadline, commit.mutable_txn());
-    const auto done = [this, self = shared_from_this(), target, channel](
-                          const grpc::Status& status, v1::CommitResponse response) {
-      if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED)
-        return OnOlderNode(target, *channel);
+    const auto done = [this, self = shared_from_this()](const grpc::Status& status,
+                                                        v1::CommitResponse response) {
       OnAnswer(status, std::move(response));
     };
     CallUnary<v1::CommitResponse>(*channel, PrincipalOf(options().caller.get()), commit, timeout,
@@ -202,20 +200,6 @@ class TxnFlow final : public RoutedCall {
     v1::CommitResponse wrapped;
     *wrapped.mutable_txn() = std::move(response);
     OnAnswer(status, std::move(wrapped));
-  }
-
-  // Only the creator of the stamp knows that no attempt is under way.
-  void OnOlderNode(NodeId target, PeerChannel& channel) {
-    if (slot_.has_value() && (!has_unknown_ || Planted(Plant::kFallbackAfterUnknown))) {
-      ReleaseSlot(StampSlots::Outcome::kNoAnswer);
-      return ForwardPlain(channel);
-    }
-    status_ = {grpc::StatusCode::UNIMPLEMENTED,
-               "Commit needs quorumd 0.6.0 or later on the leader"};
-    // That node may only have been asked for the leader, which may still settle the outcome.
-    const std::optional<ReplicaKey> leader = parts_.hints.Find(id_).leader;
-    const bool goes_on = IsInDoubt() && (!leader.has_value() || leader->id != target);
-    Ended(goes_on ? AttemptResult::kElsewhere : AttemptResult::kRefused);
   }
 
   void OnAnswer(const grpc::Status& status, v1::CommitResponse response) {

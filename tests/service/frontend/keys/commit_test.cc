@@ -207,15 +207,6 @@ TEST(CommitTest, ANodeStampsAgainIfAnotherWriterHasUsedItsId) {
   EXPECT_EQ(cluster.CountStored(id, "mine"), 4);
 }
 
-TEST(CommitTest, APutReachesALeaderWithoutCommit) {
-  SimOptions options = CalmKeyOptions();
-  options.keys.without_commit_ppm = 1'000'000;
-  KeyCluster cluster(options);
-  const PartitionId id = cluster.Create("cfg");
-  EXPECT_EQ(cluster.Call(cluster.Beside(id), PutOf("cfg", "k/0", "v")).reason(), "OK");
-  EXPECT_EQ(cluster.CountStored(id, "v"), 1);
-}
-
 TEST(CommitTest, NeedsAWholeStampWithoutAName) {
   KeyCluster cluster;
   const PartitionId id = cluster.Create("cfg");

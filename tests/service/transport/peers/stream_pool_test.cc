@@ -23,17 +23,10 @@ namespace {
 // The cluster id of a request says what the node does with it.
 class ScriptedNode : public v1::ObserverService::Service {
  public:
-  grpc::Status Fetch(grpc::ServerContext* /*context*/, const v1::FetchRequest* request,
-                     v1::FetchResponse* /*response*/) override {
-    ++unary_calls;
-    return request->envelope().cluster_id() == "refuse" ? Refusal() : grpc::Status::OK;
-  }
-
   grpc::Status FetchStream(
       grpc::ServerContext* /*context*/,
       grpc::ServerReaderWriter<v1::FetchResponse, v1::FetchRequest>* stream) override {
     ++streams;
-    if (old) return {grpc::StatusCode::UNIMPLEMENTED, ""};
     for (v1::FetchRequest request; stream->Read(&request);) {
       const std::string& order = request.envelope().cluster_id();
       if (order == "refuse") return Refusal();
@@ -52,9 +45,7 @@ class ScriptedNode : public v1::ObserverService::Service {
 
   Latch released;
   Latch one_ended;
-  std::atomic<bool> old{false};
   std::atomic<int> streams{0};
-  std::atomic<int> unary_calls{0};
 };
 
 class StreamPoolTest : public testing::Test {
@@ -98,7 +89,6 @@ class StreamPoolTest : public testing::Test {
 TEST_F(StreamPoolTest, OneStreamCarriesOneCallAfterTheOther) {
   for (int i = 0; i < 20; ++i) EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
   EXPECT_EQ(node_.streams, 1);
-  EXPECT_EQ(node_.unary_calls, 0);
 }
 
 TEST_F(StreamPoolTest, AStandingCallKeepsItsStreamAndItsTimeOutUntilItsLastResponse) {
@@ -122,18 +112,6 @@ TEST_F(StreamPoolTest, AShortTimeOutHoldsAfterALongOne) {
   EXPECT_EQ(Call("ignore", std::chrono::milliseconds(20)), grpc::StatusCode::DEADLINE_EXCEEDED);
   EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
   EXPECT_EQ(node_.streams, 2);
-}
-
-TEST_F(StreamPoolTest, AnOlderNodeGetsUnaryCallsUntilOneFails) {
-  node_.old = true;
-  for (int i = 0; i < 3; ++i) EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
-  EXPECT_EQ(node_.streams, 1);
-  EXPECT_EQ(node_.unary_calls, 3);
-  node_.old = false;
-  EXPECT_EQ(Call("refuse"), grpc::StatusCode::ABORTED);
-  EXPECT_EQ(Call("answer"), grpc::StatusCode::OK);
-  EXPECT_EQ(node_.streams, 2);
-  EXPECT_EQ(node_.unary_calls, 4);
 }
 
 TEST_F(StreamPoolTest, TheEndOfARouteEndsItsIdleStreams) {
