@@ -49,7 +49,14 @@ struct Lost {
 };
 
 struct Alive {
+  // The partition that has lacked an owner for the longest time, if that is worth a warning.
+  struct Unowned {
+    uint32_t partition = 0;
+    Duration duration;
+    std::string reason;
+  };
   uint64_t number = 0;
+  std::optional<Unowned> unowned = std::nullopt;
 };
 
 using Message = std::variant<Joined, Standby, Granted, Revoke, Lost, Alive>;

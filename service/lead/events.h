@@ -79,6 +79,8 @@ struct BindingsReported {
   struct Entry {
     uint32_t partition = 0;
     BindingReport report;
+    // Why the call has failed, for people.
+    std::string error = {};
   };
   std::string group;
   uint64_t call = 0;

@@ -20,7 +20,9 @@ Duration LimitOfCall(Duration timeout, int failures) {
 }  // namespace
 
 Group::Group(std::string name, uint32_t partition_count, TopicState* topic)
-    : name_(std::move(name)), topic_(topic), slots_(partition_count) {}
+    : name_(std::move(name)), topic_(topic), slots_(partition_count) {
+  for (uint32_t partition = 0; partition < partition_count; ++partition) NoteUnowned(partition);
+}
 
 Holding Group::HoldingOf(uint32_t partition) const {
   const OwnershipGrant& grant = slots_[partition].binding.value().grant.value();
@@ -47,7 +49,10 @@ void Group::OnSettingsChanged(const Settings& before) {
 void Group::Grow(uint32_t partition_count) {
   PartitionState added;
   added.reserved = !settled_;
-  slots_.resize(partition_count, added);
+  while (slots_.size() < partition_count) {
+    slots_.push_back(added);
+    NoteUnowned(static_cast<uint32_t>(slots_.size() - 1));
+  }
   MarkAll();
   // The members learn the count when they rejoin, and then share one plan.
   for (auto& [id, member] : members_) {

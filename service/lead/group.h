@@ -101,6 +101,8 @@ class Group {
   bool HasDeadlinePassed(uint32_t partition);
   bool HasWaited(uint32_t partition);
   void Own(uint32_t partition, Member* member);
+  void NoteUnowned(uint32_t partition);
+  std::optional<Alive::Unowned> FindLongUnowned() const;
   // The owner has released the partition.
   void Free(uint32_t partition);
   // The owner has not released it, and its lease may still be valid.
@@ -125,6 +127,10 @@ class Group {
   TopicState* const topic_;
   std::map<std::string, Member> members_;
   std::vector<PartitionState> slots_;
+  // The partitions without an owner, by `unowned_since`.
+  std::set<std::pair<MonoTime, uint32_t>> unowned_;
+  // When the group has got the first of its present members. Nobody missed an owner before.
+  MonoTime joined_at_;
   // The first timeout of this leadership, in which earlier owners may reclaim, has passed.
   bool settled_ = false;
   uint64_t version_ = 0;

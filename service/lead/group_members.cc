@@ -47,6 +47,7 @@ Member* Group::Admit(const Join& join) {
     if (members_.size() >= kMembersMax) return refuse(EndStream::Reason::kTooManyMembers);
     if (empty()) {
       MarkAll();
+      joined_at_ = now();
       check_at_ = now() + timeout();
       topic_->names_version = ++topic_->version;
     }
@@ -194,7 +195,7 @@ void Group::On(Member* member, const Heartbeat& heartbeat) {
 void Group::AnswerHeartbeats(Member* member) {
   while (member->joined_sent && !member->pending_heartbeats.empty() &&
          topic_->read_index_rounds.Covers(member->pending_heartbeats.front().round)) {
-    OutboxOf(member).alive = Alive{member->pending_heartbeats.front().number};
+    OutboxOf(member).alive = Alive{member->pending_heartbeats.front().number, FindLongUnowned()};
     member->acts_until = std::max(member->acts_until, now() + timeout());
     member->pending_heartbeats.pop_front();
   }

@@ -12,6 +12,8 @@ namespace {
 // The pause after a failed call. It doubles with each failure, up to a tenth of the timeout.
 constexpr Duration kFirstPause = std::chrono::milliseconds(10);
 constexpr int kFailuresMax = 16;
+// An election or a rebalance leaves no partition without an owner for so long.
+constexpr Duration kLongUnowned = std::chrono::seconds(5);
 
 // The member that should read the partition. A target that has begun to read goes on until its
 // grant, also if the owner is gone.
@@ -130,14 +132,35 @@ void Group::Own(uint32_t partition, Member* member) {
   slot.target = member;
   slot.reserved = false;
   slot.failures = 0;
+  unowned_.erase({slot.unowned_since, partition});
   member->owns.insert(partition);
   NoteChange();
+}
+
+void Group::NoteUnowned(uint32_t partition) {
+  slots_[partition].failure.clear();
+  slots_[partition].unowned_since = now();
+  unowned_.emplace(now(), partition);
+}
+
+std::optional<Alive::Unowned> Group::FindLongUnowned() const {
+  if (unowned_.empty()) return std::nullopt;
+  const auto [since, partition] = *unowned_.begin();
+  const Duration duration = now() - std::max(since, joined_at_);
+  if (duration < kLongUnowned) return std::nullopt;
+  const PartitionState& slot = slots_[partition];
+  if (!slot.failure.empty()) return Alive::Unowned{partition, duration, slot.failure};
+  const bool waits = slot.known && (slot.reserved || now() < slot.phase_deadline.at());
+  return Alive::Unowned{partition, duration,
+                        waits ? "its former owner may act on it until that member's timeout ends"
+                              : "its grant is under way"};
 }
 
 void Group::Free(uint32_t partition) {
   PartitionState& slot = slots_[partition];
   Member* owner = std::exchange(slot.owner, nullptr);
   owner->owns.erase(partition);
+  NoteUnowned(partition);
   marked_members_.emplace(owner->id, owner);
   slot.phase = PartitionState::Phase::kFree;
   slot.claimable = false;
@@ -188,11 +211,12 @@ void Group::CheckHoldings() {
 }
 
 void Group::On(const BindingsReported& reported) {
-  for (const auto& [partition, report] : reported.entries) {
+  for (const auto& [partition, report, error] : reported.entries) {
     CHECK_LT(partition, slots_.size());
     PartitionState& slot = slots_[partition];
     if (slot.call != reported.call) continue;
     slot.call = 0;
+    if (!error.empty()) slot.failure = error;
     if (slot.phase == PartitionState::Phase::kBinding) {
       OnBindingEnded(partition, report);
     } else {

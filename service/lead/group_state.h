@@ -103,6 +103,10 @@ struct PartitionState {
   uint64_t call = 0;
   // The calls that have failed since the partition last had an owner.
   int failures = 0;
+  // The error of the last of them.
+  std::string failure;
+  // Without an owner: when it lost the last one, or was added.
+  MonoTime unowned_since;
 
   // Set in kOwned and kRevoked.
   Member* owner = nullptr;

@@ -177,7 +177,7 @@ void LeadDriver::Do(const lead::BindingsCall& call) {
                      number = call.call](const std::vector<BindingAnswer>& answers) {
     lead::BindingsReported reported{group, number, {}};
     for (const BindingAnswer& one : answers) {
-      reported.entries.push_back({one.partition, one.report});
+      reported.entries.push_back({one.partition, one.report, one.error.message()});
     }
     step(std::move(reported));
   };

@@ -12,6 +12,15 @@
 namespace quorum::transport {
 namespace {
 
+void EncodeAlive(const lead::Alive& alive, v1::LeadResponse::Alive* message) {
+  message->set_number(alive.number);
+  if (!alive.unowned.has_value()) return;
+  v1::LeadResponse::Unowned* unowned = message->mutable_unowned();
+  unowned->set_partition(alive.unowned->partition);
+  EncodeDuration(alive.unowned->duration, unowned->mutable_duration());
+  unowned->set_reason(alive.unowned->reason);
+}
+
 // For v1::Holding and the entry of a grant.
 template <typename Message>
 void EncodeHolding(const lead::Holding& holding, Message* message) {
@@ -63,23 +72,23 @@ grpc::Status GroupLimitReached(const std::string& message, size_t limit) {
 v1::LeadResponse EncodeLeadResponse(const lead::Message& message, const CoordinatedTopic& topic) {
   v1::LeadResponse response;
   std::visit(
-      Overloaded{
-          [&](const lead::Joined& joined) {
-            EncodeJoined(joined, topic, response.mutable_joined());
-          },
-          [&](const lead::Standby& standby) {
-            v1::LeadResponse::Standby* change = response.mutable_standby();
-            change->mutable_add()->Add(standby.add.begin(), standby.add.end());
-            change->mutable_remove()->Add(standby.remove.begin(), standby.remove.end());
-          },
-          [&](const lead::Granted& grant) { EncodeGrant(grant, response.mutable_grant()); },
-          [&](const lead::Revoke& revoke) {
-            EncodeHoldings(revoke.partitions, response.mutable_revoke()->mutable_partitions());
-          },
-          [&](const lead::Lost& lost) {
-            EncodeHoldings(lost.partitions, response.mutable_lost()->mutable_partitions());
-          },
-          [&](const lead::Alive& alive) { response.mutable_alive()->set_number(alive.number); }},
+      Overloaded{[&](const lead::Joined& joined) {
+                   EncodeJoined(joined, topic, response.mutable_joined());
+                 },
+                 [&](const lead::Standby& standby) {
+                   v1::LeadResponse::Standby* change = response.mutable_standby();
+                   change->mutable_add()->Add(standby.add.begin(), standby.add.end());
+                   change->mutable_remove()->Add(standby.remove.begin(), standby.remove.end());
+                 },
+                 [&](const lead::Granted& grant) { EncodeGrant(grant, response.mutable_grant()); },
+                 [&](const lead::Revoke& revoke) {
+                   EncodeHoldings(revoke.partitions,
+                                  response.mutable_revoke()->mutable_partitions());
+                 },
+                 [&](const lead::Lost& lost) {
+                   EncodeHoldings(lost.partitions, response.mutable_lost()->mutable_partitions());
+                 },
+                 [&](const lead::Alive& alive) { EncodeAlive(alive, response.mutable_alive()); }},
       message);
   return response;
 }

@@ -117,6 +117,40 @@ TEST(MembersTest, WithoutProofThereIsNoAliveNoJoinedAndNoEviction) {
   EXPECT_EQ(m[1]->losses, 0);
 }
 
+TEST(MembersTest, AliveNamesThePartitionThatStaysUnownedWithItsError) {
+  Stage stage(3);
+  stage.leaderless = {1};
+  const std::vector<Actor*> m = stage.StartMany(2);
+  stage.Pass(seconds(3));
+  EXPECT_EQ(m[0]->warnings, 0);
+  stage.Pass(seconds(6));
+  for (const Actor* member : m) {
+    ASSERT_TRUE(member->unowned.has_value());
+    EXPECT_EQ(member->unowned->partition, 1u);
+    EXPECT_EQ(member->unowned->reason, "no leader");
+    EXPECT_GE(member->unowned->duration, seconds(7));
+  }
+  stage.leaderless.clear();
+  stage.Pass(seconds(5));
+  EXPECT_FALSE(m[0]->unowned.has_value());
+}
+
+TEST(MembersTest, ACrashARebalanceAndAnElectionNameNoPartition) {
+  Stage stage(4, Settings{seconds(10), seconds(10)});
+  const std::vector<Actor*> m = stage.StartMany(2);
+  stage.Pass(seconds(20));
+  stage.Disconnect(m[1], StreamGone::Cause::kClosedByMember);
+  stage.Pass(seconds(20));
+  Actor& late = stage.Start("late");
+  stage.Pass(seconds(20));
+  stage.Elect();
+  stage.Rejoin(m[0]);
+  stage.Rejoin(&late);
+  stage.Pass(seconds(20));
+  EXPECT_THAT(late.owns, SizeIs(2));
+  EXPECT_EQ(m[0]->warnings + late.warnings, 0);
+}
+
 TEST(MembersTest, WithALongTimeoutEachHeartbeatIsAnsweredBeforeTheNext) {
   Stage stage(1, Settings{std::chrono::hours(1)});
   const Actor& a = *stage.StartMany(1)[0];

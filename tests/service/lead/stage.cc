@@ -136,7 +136,11 @@ void Stage::Perform(const Send& send) {
       actor.losses += static_cast<int>(actor.owns.erase(holding.partition));
     }
   };
-  const auto on_alive = [&](const Alive& alive) { actor.answered = alive.number; };
+  const auto on_alive = [&](const Alive& alive) {
+    actor.answered = alive.number;
+    actor.unowned = alive.unowned;
+    actor.warnings += alive.unowned.has_value() ? 1 : 0;
+  };
   std::visit(Overloaded{on_joined, on_standby, on_grant, on_revoke, on_lost, on_alive},
              send.message);
 }
@@ -174,7 +178,8 @@ void Stage::Perform(const BindingsCall& call) {
   for (const BindingsCall::Entry& entry : call.entries) {
     BindingReport report = Execute(call.group, entry);
     if (lost) report = {BindingReport::Outcome::kUnknown, std::nullopt, {}};
-    reported.entries.push_back({entry.partition, report});
+    reported.entries.push_back(
+        {entry.partition, report, leaderless.count(entry.partition) > 0 ? "no leader" : ""});
   }
   events_.emplace_back(reported);
 }

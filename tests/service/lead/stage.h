@@ -41,6 +41,9 @@ struct Actor {
   int losses = 0;
   uint64_t sent = 0;
   uint64_t answered = 0;
+  // Of the last Alive, and the number of those that have named a partition.
+  std::optional<Alive::Unowned> unowned;
+  int warnings = 0;
   MonoTime beats_at = kNever;
 };
 

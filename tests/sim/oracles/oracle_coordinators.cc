@@ -126,7 +126,7 @@ void CoordinatorOracle::On(Term& term, const lead::RoundEnded& ended) {
 }
 
 void CoordinatorOracle::On(Term& term, const lead::BindingsReported& reported) {
-  for (const auto& [partition, report] : reported.entries) {
+  for (const auto& [partition, report, error] : reported.entries) {
     const auto request = term.requests.extract({reported.call, partition});
     if (request.empty()) return world_.failure.Report("I9", "a binding is answered twice");
     const bool found = report.outcome == BindingReport::Outcome::kFound;
