@@ -268,8 +268,6 @@ enum class Plant {
   kSearchNeedsOlderBatch,
   // A compaction is offered that ends where the present image does.
   kFoldIsOfferedAtImageEnd,
-  // The settings of a topic of keys need only format level 5, even with history.
-  kKeysHideLevelOfHistory,
   // History selects records by the timestamps of their writers.
   kHistoryTrustsWritersTime,
   // A page of History goes on in the snapshot that has overtaken it.
@@ -308,10 +306,8 @@ enum class Plant {
   kOpenComponentHasOnePartition,
   // A retry's committed_offset counts although the client took it from another partition.
   kForeignCommittedOffsetCounts,
-  // A leader compresses although older programs may still have to read its log.
-  kLeaderCompressesBelowLevel,
-  // A follower stores a compressed batch without raising its directory's format level.
-  kCompressedBatchKeepsLevel,
+  // A node compresses and compacts although older programs may still have to read its log.
+  kLevelHoldsNothingBack,
   // A leader compresses the batches of a compacted topic.
   kCompactedTopicIsCompressed,
   // A Fetch gets the compressed form without asking for it.

@@ -112,7 +112,8 @@ MonoTime NodeController::Impl::RunOnce() {
   resignation.HandOver();
   settings.RenewSettingsLease();
   settings.TellShards();
-  const bool shards_know_level = settings.told_level() >= follower.catalog().format_level();
+  const bool shards_know_level =
+      settings.told_level() >= follower.catalog().format_level() && !settings.IsHeldBack();
   registration.RegisterSelf();
   replicas.ActOnCatalog(shards_know_level);
   recoveries.ReportRecoveries();

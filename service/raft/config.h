@@ -28,7 +28,7 @@ struct Config {
   // (check-quorum), and it announces itself (BeginQuorumEpoch) every half fetch_timeout.
   Duration fetch_timeout = std::chrono::milliseconds(2000);
   // How long a leader's node may answer no probe before it is suspected (LeaderSuspected); zero for
-  // never. If absent, SilenceTimeoutAt chooses it.
+  // never. If absent, SilenceTimeoutOf chooses it.
   std::optional<Duration> silence_timeout = std::nullopt;
   // When a leader resigns, its successors wait for different times before they campaign. Each of
   // these times is below this value.
@@ -62,9 +62,8 @@ struct Config {
 std::string Validate(const Config& config);
 
 // The silence timeout in force. An operator who has raised the fetch timeout expects stalls.
-inline Duration SilenceTimeoutAt(const Config& config, uint32_t format_level) {
-  const bool is_on = LevelAllows(format_level, Feature::kSuspicion) &&
-                     config.fetch_timeout <= Config().fetch_timeout;
+inline Duration SilenceTimeoutOf(const Config& config) {
+  const bool is_on = config.fetch_timeout <= Config().fetch_timeout;
   return config.silence_timeout.value_or(is_on ? kSilenceTimeout : Duration::zero());
 }
 

@@ -105,12 +105,8 @@ void Router::OnBury(BuryCall call) {
     return;
   }
   // The same directory may get the partition again, and must then defend what it has acknowledged.
-  // An older program could not read that promise.
-  ElectionState election = hosted->replica.election();
-  if (writer_.Allows(Feature::kPromisedEnds)) {
-    election = hosted->replica.ElectionWithPromise();
-    if (!hosted->election_damaged) writer_.Add(storage::PutElectionState{call.partition, election});
-  }
+  const ElectionState election = hosted->replica.ElectionWithPromise();
+  if (!hosted->election_damaged) writer_.Add(storage::PutElectionState{call.partition, election});
   Close(*hosted);
   shelf_.Clear(call.partition);
   writer_.AddExact(storage::BuryReplica{call.partition});

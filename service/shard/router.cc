@@ -136,7 +136,6 @@ void Router::CarryOut(HostedReplica& hosted, const raft::Effect& effect, StepWan
           [&](const raft::PersistElection& e) {
             // A new quorum state would hide the damage, and a restart would refill the replica.
             if (hosted.election_damaged) return;
-            if (e.election.superseded) writer_.RaiseFormatLevel(LevelOf(Feature::kRecoveries));
             writer_.AddExact(storage::PutElectionState{hosted.id, e.election});
             writer_.TouchElection(hosted.id);
             if (!Planted(Plant::kVoteLeavesBeforeSync)) hosted.election_write = writer_.number();

@@ -195,7 +195,7 @@ class Router {
   LogKeeper log_{context_, &replicas_, &writer_};
   Agenda agenda_{context_};
   ImageShelf shelf_{context_, &agenda_};
-  PointWriter points_{context_, leader_sessions_, writer_};
+  PointWriter points_{context_, leader_sessions_};
 
   // Parts: they know the tools, and never each other.
   PeerAnswers answers_{context_, replicas_, &writer_};
@@ -210,11 +210,11 @@ class Router {
   Trimmer trimmer_{context_, replicas_, leader_sessions_, rooms_, &writer_, &shelf_, &agenda_};
   Downloads downloads_{context_, replicas_, &shelf_, &agenda_};
   SnapshotPieces pieces_{context_, replicas_, &shelf_};
-  Refills refills_{context_, replicas_, writer_, &agenda_};
+  Refills refills_{context_, replicas_, &agenda_};
   Scrubber scrubber_{context_, replicas_, &shelf_};
   VoterPlans plans_{context_, leader_sessions_, shelf_, &agenda_};
   Witnesses witnesses_{context_, &writer_};
-  Suspicions suspicions_{context_, replicas_, writer_, &follower_sessions_};
+  Suspicions suspicions_{context_, replicas_, &follower_sessions_};
 
   // The effects of the step that runs. They are a member, so that its memory is used again.
   std::vector<raft::Effect> effects_;

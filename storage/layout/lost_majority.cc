@@ -193,7 +193,7 @@ void Preparation::Finish() {
     for (const auto& [id, noted] : noted_) recoveries.partitions.push_back(noted);
     Put(PutRecoveries{std::move(recoveries)});
   }
-  Put(PutFormatLevel{std::max(store_.format_level, LevelOf(Feature::kRecoveries))});
+  Put(PutFormatLevel{std::max(store_.format_level, kFormatLevelMin)});
   result_.writes.exact_floor = true;
 }
 

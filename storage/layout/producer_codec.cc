@@ -81,7 +81,6 @@ std::string EncodeProducerSummary(ValuePlace place, const ProducerSummary& summa
   message.set_offset(summary.offset.value());
   message.set_data_end(summary.data_end.value());
   message.set_timestamp_ms(summary.timestamp_ms);
-  // Older programs refuse these fields. DerivedState leaves them empty below their format levels.
   if (summary.digest.has_value()) message.set_digest(*summary.digest);
   if (summary.digest.has_value() || summary.bytes > 0) message.set_log_bytes(summary.bytes);
   message.set_log_bytes_estimated(summary.bytes_estimated);

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "service/base/check.h"
+#include "service/base/format_level.h"
 #include "service/base/log/snapshot_codec.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/producer_codec.h"
@@ -206,6 +207,12 @@ void EncodeSyncedNumber(uint64_t number, OperationSink* sink) {
 void EncodeIncarnation(Incarnation incarnation, OperationSink* sink) {
   PutNumber(ColumnFamily::kDefault, kIncarnationKey, static_cast<int64_t>(incarnation.value()),
             sink);
+}
+
+void EncodeLowestLevel(uint32_t* level, OperationSink* sink) {
+  if (*level >= kFormatLevelMin) return;
+  *level = kFormatLevelMin;
+  Encode(PutFormatLevel{*level}, sink);
 }
 
 void EncodeNodeIdentity(const NodeIdentity& node, OperationSink* sink) {

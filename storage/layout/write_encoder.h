@@ -24,11 +24,16 @@ struct FormatPlan {
   // directory then has no replica.
   std::optional<VoterSet> initial_voters;
   // Only with `initial_voters`: the format level at which the cluster is born. The directory itself
-  // has level 0 until the catalog has committed another. Earlier releases wrote none, which is 0.
+  // has level 0 until its first start. Earlier releases wrote none, which is 0.
   uint32_t founding_level = 0;
 };
 
 void EncodeWriteSet(const WriteSet& set, OperationSink* sink);
+
+// Part of each start: raises `level`, that of the directory, to kFormatLevelMin. Programs that
+// could misread it then refuse it. This must follow EncodeNodeIdentity, which writes the mark of
+// level 0.
+void EncodeLowestLevel(uint32_t* level, OperationSink* sink);
 
 // Part of each synced write: its number, which is compared with the acked floor.
 void EncodeSyncedNumber(uint64_t number, OperationSink* sink);

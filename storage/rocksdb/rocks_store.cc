@@ -39,6 +39,7 @@ std::optional<FatalError> WriteStart(uint64_t nonce, FoundStore* recovered, Rock
   if (node.incarnation == Incarnation(1) && recovered->store.format_level == 0) {
     EncodeNodeIdentity(node, &sink);
   }
+  EncodeLowestLevel(&recovered->store.format_level, &sink);
   EncodeIncarnation(node.incarnation, &sink);
   EncodeOwnStarts(OwnStarts{recovered->starts.own, false}, &sink);
   EncodeSyncedNumber(++recovered->synced_number, &sink);

@@ -152,7 +152,7 @@ class StartFixture : public testing::Test {
 
   ShardConfig config_;
   CleanupPolicy policy_;
-  CatalogViewCall view_{kLevelOfPoints, kNever};
+  CatalogViewCall view_{kFormatLevelMin, kNever};
   int32_t nodes_ = kObserver;
   int32_t voters_ = 3;
   std::optional<OffsetAndEpoch> origin_;

@@ -16,8 +16,6 @@ namespace {
 
 class Grants : public StartFixture {
  protected:
-  Grants() { view_.format_level = kLevelOfLead; }
-
   BindingResult BindIf(std::optional<BoundProducer> replaces = std::nullopt) {
     return Await(Post<BindingResult>(
         Leader(), BindIfCall{kLog, "lead", ConditionalBind{replaces, 7}, kNever, nullptr}));
@@ -34,20 +32,6 @@ class Grants : public StartFixture {
     ExpectInStep(node);
     HandOver(node);
     EXPECT_EQ(Holder(), holder);
-  }
-  // Node 3 is not told the level from now on.
-  void ExpectLevelOfNode3() {
-    Wait(kSecond);
-    cluster_->Restart(3);
-    EXPECT_EQ(cluster_->recovered(3).format_level, kLevelOfLead);
-  }
-  // Begins at level 1, and raises the level of the nodes 1 and 2.
-  void BeginWithNode3Uninformed() {
-    view_.format_level = kLevelOfPoints;
-    Begin(Kind::kCompact);
-    for (const int32_t node : {1, 2}) {
-      ASSERT_TRUE(cluster_->shard(node).Post(CatalogViewCall{kLevelOfLead, kNever}));
-    }
   }
 };
 
@@ -111,34 +95,6 @@ TEST_F(Grants, QuestionsWriteNothingAndWakeNoReplica) {
   const ShardCluster::Traffic traffic = cluster_->TakeTraffic();
   EXPECT_EQ(traffic.syncs, 0u);
   EXPECT_EQ(traffic.fetch_entries, 0u);
-}
-
-TEST_F(Grants, BelowTheirLevelGrantsAreRefused) {
-  view_.format_level = kLevelOfLead - 1;
-  Begin(Kind::kNone);
-  const Offset end = End(1);
-  const BindingResult result = BindIf();
-  EXPECT_EQ(result.report.outcome, BindingReport::Outcome::kRefused);
-  EXPECT_EQ(result.error, raft::RaftError::kUnsupportedVersion);
-  EXPECT_EQ(End(1), end);
-}
-
-TEST_F(Grants, AFetchedGrantRaisesTheLevelOfTheDirectory) {
-  BeginWithNode3Uninformed();
-  ASSERT_TRUE(BindIf().report.holder.has_value());
-  ExpectLevelOfNode3();
-}
-
-TEST_F(Grants, ADownloadedGrantRaisesTheLevelOfTheDirectory) {
-  BeginWithNode3Uninformed();
-  cluster_->Kill(3);
-  Wait(10 * kSecond);
-  ASSERT_TRUE(BindIf().report.holder.has_value());
-  Fill(60);
-  Restart(3);
-  ExpectInStep(3);
-  EXPECT_GT(Seen(3).installations, 0);
-  ExpectLevelOfNode3();
 }
 
 TEST_F(Grants, APartitionThatAwaitsItsRestoreHasNoHolderAndGetsNone) {

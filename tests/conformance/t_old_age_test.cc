@@ -99,17 +99,12 @@ TEST_F(OldAge, ATrimWaitsUntilItsPointIsReadFromTheDisk) {
   ExpectInStep(3);
 }
 
-TEST_F(OldAge, AnIdleReplicaGetsTheSumOfItsVoterRowsWithItsFormatLevel) {
+TEST_F(OldAge, AnIdleReplicaGetsTheSumOfItsVoterRows) {
   Begin(Kind::kNone);
   Fill(3);
-  for (const uint32_t level : {kLevelOfVoterRowSums - 1, kLevelOfVoterRowSums}) {
-    view_.format_level = level;
-    TellSettings();
-    Wait(kMinute);
-    Restart(3);
-    EXPECT_EQ(cluster_->recovered(3).replicas.back().has_voter_row_sum,
-              level == kLevelOfVoterRowSums);
-  }
+  Wait(kMinute);
+  Restart(3);
+  EXPECT_TRUE(cluster_->recovered(3).replicas.back().has_voter_row_sum);
 }
 
 }  // namespace

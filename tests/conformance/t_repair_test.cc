@@ -466,19 +466,6 @@ TEST_F(Repair, ARefillWithoutALeaderIsRefusedIfTheEndOfTheLogIsDamaged) {
   EXPECT_EQ(Seen(2).refills + Seen(3).refills, 0);
 }
 
-TEST_F(Repair, NoReplicaIsRefilledBelowItsLevel) {
-  view_.format_level = 0;
-  Begin(Kind::kNone);
-  Fill(3);
-  RestartDamaged(3);
-  EXPECT_EQ(Demand(3), RefillVerdict::kLevelTooLow);
-  Wait(30 * kSecond);
-  EXPECT_EQ(Seen(3).refills, 0);
-  view_.format_level = kLevelOfPoints;
-  TellSettings();
-  ExpectInStep(3);
-}
-
 TEST_F(Repair, AReplicaThatMayHaveForgottenAVoteIsNeverRefilled) {
   Begin(Kind::kNone);
   damages_ = true;

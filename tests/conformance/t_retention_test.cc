@@ -64,7 +64,6 @@ TEST_F(Retention, C125_AllReplicasKeepTheRetainedBytesAndLittleMore) {
 }
 
 TEST_F(Retention, TheSizeOfALogWithoutAPolicyIsExactAfterARestart) {
-  view_.format_level = kLevelOfLogBytes;
   Begin(Kind::kNone);
   Fill(20);
   Wait(kMinute);
@@ -80,16 +79,23 @@ TEST_F(Retention, TheSizeOfAnOlderLogStaysAnEstimateUntilItIsTrimmed) {
   // An older log has no point.
   policy_.segment_bytes = 1'000 * kSegmentBytes;
   Begin(Kind::kNone);
-  for (const uint32_t level : {kLevelOfLogBytes - 1, kLevelOfLogBytes}) {
-    view_.format_level = level;
-    TellSettings();
-    Fill(20);
-    Wait(kMinute);
-    const std::optional<uint64_t> before = Describe(3).log_bytes;
-    Restart(3);
-    EXPECT_TRUE(Describe(3).log_bytes_estimated);
-    EXPECT_EQ(Describe(3).log_bytes == before, level == kLevelOfLogBytes);
-  }
+  Fill(20);
+  Wait(kMinute);
+  Restart(3);
+  // Releases before 0.3.0 stored no size.
+  ProducerSummary summary = cluster_->recovered(3).replicas.back().producers.summary;
+  summary.bytes = 0;
+  cluster_->disk(3).Submit(storage::WriteSet{{storage::PutProducers{kLog, summary, {}, {}}}},
+                           [] {});
+  Wait(kSecond);
+  Restart(3);
+  EXPECT_TRUE(Describe(3).log_bytes_estimated);
+  Fill(20);
+  Wait(kMinute);
+  const std::optional<uint64_t> before = Describe(3).log_bytes;
+  Restart(3);
+  EXPECT_TRUE(Describe(3).log_bytes_estimated);
+  EXPECT_EQ(Describe(3).log_bytes, before);
   policy_.kind = Kind::kDelete;
   policy_.retention_bytes = policy_.segment_bytes = kSegmentBytes;
   TellSettings();
@@ -217,21 +223,6 @@ TEST_F(Retention, C169_BUG111_ATrimOvertakesReadsOfTheDisk) {
   cluster_->HoldReads(1, false);
   EXPECT_TRUE(Await(read).below_log_start);
   ExpectInStep(3);
-}
-
-TEST_F(Retention, C170_C190_NoPointIsWrittenBelowItsLevel) {
-  view_.format_level = 0;
-  BeginBySize();
-  Fill(50);
-  EXPECT_EQ(Trim(Offset(10)).refusal, StartRefusal::kLevelTooLow);
-  EXPECT_EQ(End(1), Offset(52));
-  // The followers learn of the level from the first point.
-  ASSERT_TRUE(cluster_->shard(1).Post(CatalogViewCall{kLevelOfPoints, kNever}));
-  Fill(30);
-  Restart(2);
-  EXPECT_EQ(cluster_->recovered(2).format_level, kLevelOfPoints);
-  ExpectInStep(2);
-  EXPECT_GT(Start(2), Offset(52));
 }
 
 TEST_F(Retention, C170_APartitionWithoutAPolicyKeepsItsStart) {
@@ -463,7 +454,7 @@ TEST_F(Retention, SettingsThatMayBeOutOfDateDeleteNothing) {
   Wait(10 * kSecond);
   EXPECT_EQ(Image(1).end, Offset(0));
   ASSERT_TRUE(
-      cluster_->shard(1).Post(CatalogViewCall{kLevelOfPoints, cluster_->now() + 5 * kSecond}));
+      cluster_->shard(1).Post(CatalogViewCall{kFormatLevelMin, cluster_->now() + 5 * kSecond}));
   ASSERT_TRUE(Until([&] { return Start(1) > Offset(30); }));
 }
 

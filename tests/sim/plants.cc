@@ -160,8 +160,6 @@ constexpr KnownPlant kKnownPlants[] = {
     {"FoldIsOfferedAtImageEnd", kFirstKeySeed + 137},
     {"HistoryPassesReset", kFirstKeySeed + 17},
     {"CompactedTopicIsCompressed", kFirstKeySeed + 1001},
-    {"LeaderCompressesBelowLevel", 1011},
-    {"CompressedBatchKeepsLevel", 1011},
     {"ReaderGetsCompressedForm", 1007},
     {"LinkIsMeasuredInPlainBytes", 1007},
     {"ResponseOutgrowsLink", 1911},

@@ -275,20 +275,6 @@ absl::Status AddLost(const std::vector<Inspection>& inspections,
   return absl::OkStatus();
 }
 
-// A recovery writes records that an older program cannot read. A catalog without a majority cannot
-// be upgraded, so its recovery raises the level itself.
-absl::Status CheckLevel(const std::vector<Inspection>& inspections, const RecoveryPlan& plan) {
-  if (plan.partitions.empty() || plan.partitions.front().partition == kMetadataPartition) {
-    return absl::OkStatus();
-  }
-  for (const Inspection& inspection : inspections) {
-    if (LevelAllows(inspection.format_level, Feature::kRecoveries)) return absl::OkStatus();
-  }
-  return absl::FailedPreconditionError(
-      "a recovery needs format level 1; start the nodes, run `quorumctl cluster upgrade`, and "
-      "inspect them again");
-}
-
 }  // namespace
 
 absl::StatusOr<RecoveryPlan> PlanRecovery(const std::vector<Inspection>& inspections,
@@ -312,7 +298,6 @@ absl::StatusOr<RecoveryPlan> PlanRecovery(const std::vector<Inspection>& inspect
       return status;
   }
   if (!unaccounted.empty()) return RefuseUnaccounted(unaccounted);
-  if (absl::Status status = CheckLevel(inspections, plan); !status.ok()) return status;
   return plan;
 }
 

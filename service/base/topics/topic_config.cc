@@ -303,13 +303,4 @@ TopicConfig FormatTopicConfig(const CleanupPolicy& policy) {
   return config;
 }
 
-Feature FeatureOf(const CleanupPolicy& policy) {
-  if (policy.partitioner == KeyPartitioner::kPrefix) return Feature::kPrefixPartitioner;
-  if (policy.deletion_protection) return Feature::kDeletionProtection;
-  if (HasHistorySettings(policy)) return Feature::kHistory;
-  if (policy.hashes_keys()) return Feature::kKeys;
-  if (policy.lead != LeadSettings()) return Feature::kLead;
-  return policy.compaction_lag_ms.has_value() ? Feature::kCompactionLag : Feature::kTopicSettings;
-}
-
 }  // namespace quorum::topics

@@ -66,7 +66,4 @@ absl::Status CheckPolicyChange(const CleanupPolicy& before, const CleanupPolicy&
 // differ from the defaults of CleanupPolicy.
 TopicConfig FormatTopicConfig(const CleanupPolicy& policy);
 
-// The feature of the highest format level that the settings need.
-Feature FeatureOf(const CleanupPolicy& policy);
-
 }  // namespace quorum::topics

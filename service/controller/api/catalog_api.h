@@ -287,7 +287,7 @@ struct TopicCreation {
   // At least 1. Absent: 3, or fewer if there are too few nodes; see CreateTopicRequest.
   std::optional<uint32_t> replicas;
   MonoTime deadline = kNever;
-  // Checked by the controller. Any value other than its default needs kLevelOfPoints.
+  // Checked by the controller.
   topics::TopicConfig config = {};
   // For a restore, one entry for each partition; otherwise empty. An entry is the end of the
   // backup, and an epoch that is at least every epoch in it. The offset is in [1, kOffsetLimit /
@@ -297,8 +297,7 @@ struct TopicCreation {
   // repeated call succeeds with the topic of the first one. kUnknownTopic if no topic has the name,
   // kTopicAlreadyExists if another one has it.
   std::optional<TopicId> replaces = std::nullopt;
-  // The partitions elect leaders above this epoch; below format level 4, only those with an origin.
-  // Range [0, kEpochLimit / 2].
+  // The partitions elect leaders above this epoch. Range [0, kEpochLimit / 2].
   Epoch after_epoch = {};
   // See CreateTopicRequest for these two.
   std::string backup_digest = {};
@@ -471,8 +470,7 @@ struct AccessAlteration {
   MonoTime deadline = kNever;
 };
 
-// The changes that clients ask for. QuorumAlteration, DrainRequest and RemovalRequest need
-// Feature::kVoterChanges, and AccessAlteration needs Feature::kAccess.
+// The changes that clients ask for.
 using ClientRequest =
     std::variant<TopicCreation, TopicRemoval, ProducerIdAllocation, TopicAlteration, ClusterUpgrade,
                  QuorumAlteration, DrainRequest, RemovalRequest, AccessAlteration>;

@@ -172,9 +172,6 @@ Judgement Judge(const Facts& facts, const AccessAlteration& alteration) {
   if (auto refusal = RefuseCaller(facts, alteration.principal)) return *std::move(refusal);
   Judgement judgement = JudgeEntries(facts.catalog.access(), alteration.change);
   if (judgement.result.error != ControllerError::kNone) return judgement;
-  if (auto refusal = RefuseFeature(facts, Feature::kAccess, "ACLs, bearer tokens and quotas")) {
-    return *std::move(refusal);
-  }
   // An initial voter that has not led yet may hold the revoked one among its initial
   // administrators.
   if (!facts.catalog.access_founded() && !judgement.records.empty() &&

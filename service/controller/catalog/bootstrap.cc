@@ -2,8 +2,8 @@
 // the initial administrators. These follow later if the first controller was formatted without.
 //
 // `quorumd format` writes the level into the directory of each initial voter, but only as a
-// request. The directory has that level when the catalog has committed it. So an initial voter that
-// is formatted late, by a newer program than the others, writes nothing that they cannot read.
+// request. So an initial voter that is formatted late, by a newer program than the others, writes
+// nothing that they cannot read.
 
 #include <algorithm>
 #include <cstdint>
@@ -18,7 +18,8 @@ namespace quorum::controller {
 namespace {
 
 uint32_t LevelAtBirth(const Facts& facts) {
-  return std::min(facts.founding_level, facts.config.format_level_max);
+  return std::clamp(facts.founding_level, facts.config.format_level_min(),
+                    facts.config.format_level_max);
 }
 
 // The nonce of a start is random. The directory ids alone would not do, because an operator may
@@ -30,24 +31,19 @@ uint32_t DrawFoundingNumber(const Facts& facts) {
          static_cast<uint32_t>(prng.Below(kFoundingNumberEnd - kFoundingNumberMin));
 }
 
-bool IsUnborn(const Facts& facts) {
-  return facts.catalog.CountLiveRecords() == 0 && LevelAtBirth(facts) > 0;
-}
+bool IsUnborn(const Facts& facts) { return facts.catalog.CountLiveRecords() == 0; }
 
 Judgement GiveBirth(const Facts& facts) {
-  const uint32_t level = LevelAtBirth(facts);
-  if (!LevelAllows(level, Feature::kFoundingNumber)) return RaiseLevel(facts, level, NextIds());
   const FoundingMark mark{DrawFoundingNumber(facts)};
   const int64_t base = IdBaseOf(mark.number);
   const TopicId first_topic(static_cast<uint64_t>(base) + NextIds().topic.value());
-  Judgement judgement = RaiseLevel(facts, level, NextIds{first_topic, base});
+  Judgement judgement = RaiseLevel(facts, LevelAtBirth(facts), NextIds{first_topic, base});
   judgement.Write(mark);
   return judgement;
 }
 
 bool TakesFirstAdmins(const Facts& facts) {
-  const uint32_t level = IsUnborn(facts) ? LevelAtBirth(facts) : facts.catalog.format_level();
-  return LevelAllows(level, Feature::kAccess) && NeedsInitialAdmins(facts);
+  return (IsUnborn(facts) || !IsBelowLowestLevel(facts)) && NeedsInitialAdmins(facts);
 }
 
 }  // namespace

@@ -224,7 +224,7 @@ const Directory* Catalog::FindDirectory(const DirectoryId& id) const {
 
 bool Catalog::IsRetired(const Directory& directory) const {
   if (directory.retired.has_value()) return true;
-  if (!Allows(Feature::kVoterChanges) || !directory.has_registered()) return false;
+  if (!directory.has_registered()) return false;
   const Broker* broker = FindBroker(directory.node);
   return broker != nullptr && broker->key.directory != directory.id;
 }

@@ -53,7 +53,7 @@ struct Broker {
   }
 };
 
-// The end of a data directory. Only with Feature::kVoterChanges.
+// The end of a data directory.
 struct Retirement {
   // The controller's clock, in milliseconds since 1970 UTC. For people only.
   int64_t time_ms = 0;
@@ -188,7 +188,7 @@ struct FoundTopic {
   TopicId id;
 };
 
-// A grant, a static token or a quota. Only with Feature::kAccess.
+// A grant, a static token or a quota.
 struct AccessRecord {
   std::variant<access::AclEntry, access::Token, access::Quota, access::TopicQuota> entry;
   // True for a tombstone. Its entry needs only the fields of the key.
@@ -218,8 +218,6 @@ class Catalog {
   int64_t next_producer_id() const { return next_.producer; }
   NodeId node_id_floor() const { return node_id_floor_.value_or(NodeId(1)); }
   uint32_t format_level() const { return format_level_; }
-  // Whether the committed format level lets the cluster write the feature.
-  bool Allows(Feature feature) const { return LevelAllows(format_level_, feature); }
   // 0 if the cluster was founded below format level 2.
   uint32_t founding_number() const { return founding_number_; }
   const access::Entries& access() const { return access_; }

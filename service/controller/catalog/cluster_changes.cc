@@ -90,13 +90,16 @@ std::set<NodeId> FindBlocking(const Facts& facts, uint32_t level) {
   return blocking;
 }
 
+std::string JoinIds(const std::set<NodeId>& ids) {
+  return absl::StrJoin(ids, ", ",
+                       [](std::string* out, NodeId id) { absl::StrAppend(out, id.value()); });
+}
+
 Judgement RefuseUpgrade(const Facts& facts, uint32_t level, const std::set<NodeId>& blocking) {
-  const std::string nodes = absl::StrJoin(
-      blocking, ", ", [](std::string* out, NodeId id) { absl::StrAppend(out, id.value()); });
   Judgement judgement = Refuse(
       ControllerError::kUpgradeBlocked,
       absl::StrCat("these nodes have not registered with a version that supports format level ",
-                   level, ": ", nodes,
+                   level, ": ", JoinIds(blocking),
                    "; start them with this version, or name those that are lost with --without"));
   std::vector<int32_t> drained;
   for (const NodeId id : blocking) {
@@ -149,13 +152,41 @@ Judgement RaiseLevel(const Facts& facts, uint32_t level, const NextIds& next) {
   return judgement;
 }
 
-std::optional<Judgement> RefuseFeature(const Facts& facts, Feature feature, const char* what) {
-  if (facts.catalog.Allows(feature)) return std::nullopt;
-  return Refuse(
-      ControllerError::kLevelTooLow,
-      absl::StrCat(what, " need format level ", LevelOf(feature), ", and the cluster has level ",
-                   facts.catalog.format_level(),
-                   "; start all nodes with this version, then run: quorumctl cluster upgrade"));
+bool IsBelowLowestLevel(const Facts& facts) {
+  return facts.catalog.format_level() < facts.config.format_level_min();
+}
+
+bool IsRaiseDue(const Facts& facts) {
+  if (!IsBelowLowestLevel(facts)) return false;
+  const std::set<NodeId> older = FindBlocking(facts, facts.config.format_level_min());
+  const auto may_live = [&](NodeId id) {
+    return !facts.liveness_known || facts.nodes.live.count(id) > 0;
+  };
+  return std::none_of(older.begin(), older.end(), may_live);
+}
+
+Judgement Judge(const Facts& facts, const LevelRaise&) {
+  if (!IsRaiseDue(facts)) return Judgement();
+  return RaiseLevel(facts, facts.config.format_level_min(),
+                    NextIds{facts.catalog.next_topic_id(), facts.catalog.next_producer_id()});
+}
+
+// The raise waits for the registrations, so these must pass.
+std::optional<Judgement> HoldForRaise(const Facts& facts, const ChangeRequest& request) {
+  const auto* of_node = std::get_if<NodeRequest>(&request);
+  const bool registers = of_node != nullptr && std::holds_alternative<BrokerRegistration>(*of_node);
+  if (!IsBelowLowestLevel(facts) || registers || std::holds_alternative<ClusterUpgrade>(request)) {
+    return std::nullopt;
+  }
+  const uint32_t level = facts.config.format_level_min();
+  return Refuse(ControllerError::kLevelTooLow,
+                absl::StrCat("the cluster makes no change until it has raised itself to format "
+                             "level ",
+                             level,
+                             ". It waits for the nodes that have not registered "
+                             "with a version of that level (",
+                             JoinIds(FindBlocking(facts, level)),
+                             "): start them with this version, or stop them"));
 }
 
 std::string ExplainUnsupportedLevel(ClusterLevel cluster, uint32_t supported) {

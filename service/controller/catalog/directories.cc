@@ -109,7 +109,6 @@ Judgement JudgeSuccession(const Facts& facts, const ReplicaKey& key) {
     return Refuse(ControllerError::kDuplicateRegistration, ExplainDuplicate(facts, present->key));
   }
   Judgement judgement;
-  if (!facts.catalog.Allows(Feature::kVoterChanges)) return judgement;
   Directory old = known != nullptr ? *known : Directory{present->key.directory, key.id, {}, {}};
   old.retired = Retirement{facts.wall_time_ms, key.directory};
   judgement.Write(old);
@@ -123,13 +122,6 @@ Judgement AllocateNodeId(const Facts& facts, const DirectoryId& id) {
   if (const Directory* known = facts.catalog.FindDirectory(id)) {
     judgement.result.node = known->node;
     return judgement;
-  }
-  if (!facts.catalog.Allows(Feature::kGeneratedNodeIds)) {
-    return Refuse(ControllerError::kInvalidRequest,
-                  absl::StrCat("the cluster generates node ids only from format level ",
-                               LevelOf(Feature::kGeneratedNodeIds),
-                               " on; format this directory with --node-id, or "
-                               "run: quorumctl cluster upgrade"));
   }
   const std::optional<NodeId> node = FindUnusedId(facts);
   if (!node.has_value()) {

@@ -34,6 +34,9 @@ struct DeletionSweep {};
 // (bootstrap.cc).
 struct ClusterBootstrap {};
 
+// Raises a cluster of an earlier release to the lowest format level of this one.
+struct LevelRaise {};
+
 // The next step that the catalog needs after a recovery from a lost majority (recovery_changes.cc).
 struct CatalogRepair {};
 
@@ -42,10 +45,11 @@ struct CatalogRepair {};
 struct Rearrangement {};
 struct ReassignmentCompletion {};
 
-using ChangeRequest = std::variant<TopicCreation, TopicRemoval, NodeRequest, ProducerIdAllocation,
-                                   TopicAlteration, ClusterUpgrade, DeletionSweep, CatalogRepair,
-                                   QuorumAlteration, DrainRequest, RemovalRequest, Rearrangement,
-                                   ReassignmentCompletion, ClusterBootstrap, AccessAlteration>;
+using ChangeRequest =
+    std::variant<TopicCreation, TopicRemoval, NodeRequest, ProducerIdAllocation, TopicAlteration,
+                 ClusterUpgrade, DeletionSweep, CatalogRepair, QuorumAlteration, DrainRequest,
+                 RemovalRequest, Rearrangement, ReassignmentCompletion, ClusterBootstrap,
+                 AccessAlteration, LevelRaise>;
 
 // The liveness of the nodes, as the controller sees it.
 struct NodeLiveness {
@@ -144,8 +148,6 @@ Judgement JudgeSuccession(const Facts& facts, const ReplicaKey& key);
 Judgement AllocateNodeId(const Facts& facts, const DirectoryId& id);
 
 // --- plan_changes.cc, node_changes.cc ---
-// The refusal for a cluster whose format level allows no change of voters.
-std::optional<Judgement> RefuseVoterChanges(const Facts& facts);
 Judgement Judge(const Facts& facts, const QuorumAlteration& alteration);
 Judgement Judge(const Facts& facts, const DrainRequest& request);
 Judgement Judge(const Facts& facts, const RemovalRequest& request);
@@ -177,9 +179,12 @@ std::optional<Directory> RecordVerdict(const Facts& facts, const BrokerRegistrat
                                        bool accepted);
 
 // --- cluster_changes.cc ---
-// The refusal for a cluster whose format level does not allow the feature; absent if it does.
-// `what` names the feature for the caller, in the plural.
-std::optional<Judgement> RefuseFeature(const Facts& facts, Feature feature, const char* what);
+bool IsBelowLowestLevel(const Facts& facts);
+// True once no node that needs the lower level can be alive.
+bool IsRaiseDue(const Facts& facts);
+Judgement Judge(const Facts& facts, const LevelRaise& raise);
+// Present while the change must wait for that raise: its answer if it waits in vain.
+std::optional<Judgement> HoldForRaise(const Facts& facts, const ChangeRequest& request);
 Judgement Judge(const Facts& facts, const NodeRequest& request);
 Judgement Judge(const Facts& facts, const BrokerRegistration& registration);
 Judgement Judge(const Facts& facts, const NodeIdRequest& request);

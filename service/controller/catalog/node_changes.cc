@@ -32,7 +32,6 @@ uint32_t CountReplicas(const Facts& facts, NodeId node) {
 
 // A founder belongs to the cluster even if it has never registered.
 std::optional<Judgement> RefuseNode(const Facts& facts, NodeId node) {
-  if (auto refusal = RefuseVoterChanges(facts)) return refusal;
   if (facts.catalog.FindBroker(node) != nullptr || facts.catalog.FindDrain(node) != nullptr) {
     return std::nullopt;
   }

@@ -130,15 +130,10 @@ std::optional<Fault> JudgeEntry(const Facts& facts, const PlanChange& entry, boo
 
 }  // namespace
 
-std::optional<Judgement> RefuseVoterChanges(const Facts& facts) {
-  return RefuseFeature(facts, Feature::kVoterChanges, "reassignments");
-}
-
 Judgement Judge(const Facts& facts, const QuorumAlteration& alteration) {
   if (alteration.entries.empty() || alteration.entries.size() > kPlanChangesMax) {
     return RefuseField("partitions", absl::StrCat("must have 1 to ", kPlanChangesMax, " entries"));
   }
-  if (auto refusal = RefuseVoterChanges(facts)) return *std::move(refusal);
   Judgement judgement;
   std::set<PartitionId> seen;
   for (size_t index = 0; index < alteration.entries.size(); ++index) {

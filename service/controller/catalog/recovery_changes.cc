@@ -72,7 +72,7 @@ Judgement SkipIds(const Facts& facts) {
       base + Skip(catalog.next_producer_id() - base, kProducerIdsSkipped, generation)};
   const TopicId unknown = KnowsItsFounding(catalog) ? catalog.next_topic_id() : NextIds().topic;
   // The lost records may have raised the level, and the directories keep it.
-  const uint32_t level = std::max(LevelOf(Feature::kRecoveries), facts.stored_level);
+  const uint32_t level = std::max(facts.config.format_level_min(), facts.stored_level);
   Judgement judgement;
   if (catalog.format_level() < level) judgement.Write(ClusterLevel{level});
   judgement.Write(CatalogRecovery{generation, unknown, next.topic});
@@ -203,11 +203,10 @@ Judgement Judge(const Facts& facts, const CatalogRepair&) {
 Judgement Judge(const Facts& facts, const RecoveryNotice& notice) {
   const Catalog& catalog = facts.catalog;
   const RecoveryReport& report = notice.report;
-  if (!IsLegal(report, facts.config.partitions_max) || !IsAccepted(catalog, notice) ||
-      !catalog.Allows(Feature::kRecoveries)) {
+  if (!IsLegal(report, facts.config.partitions_max) || !IsAccepted(catalog, notice)) {
     return Refuse(ControllerError::kInvalidRequest,
-                  "the report of a recovery must be well formed, must come from a registered "
-                  "process, and needs format level 1");
+                  "the report of a recovery must be well formed, and must come from a "
+                  "registered process");
   }
   Judgement judgement;
   for (const ReplicaKey& lost : report.lost) Retire(facts, lost, &judgement);

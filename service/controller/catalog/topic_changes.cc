@@ -68,25 +68,11 @@ Epoch ForEmptyLog(Epoch after) { return IsLaterGeneration(Epoch(0), after) ? Epo
 // would lie below those of a partition that the restore has removed.
 Epoch InheritedEpoch(const Catalog& catalog, const Topic& topic) {
   Epoch highest(0);
-  if (!catalog.Allows(Feature::kInheritedEpochs)) return highest;
   for (uint32_t index = 0; index < topic.partition_count; ++index) {
     const PartitionPlan* plan = catalog.FindPartition(PartitionId{topic.id, index});
     if (plan != nullptr) highest = std::max(highest, plan->after_epoch);
   }
   return ForEmptyLog(highest);
-}
-
-std::optional<Judgement> RefuseSettings(const Facts& facts, const CleanupPolicy& policy) {
-  const bool planted = Planted(Plant::kKeysHideLevelOfHistory) && policy.hashes_keys();
-  const Feature feature = planted ? Feature::kKeys : topics::FeatureOf(policy);
-  const char* what = "topic settings and restores";
-  if (feature == Feature::kCompactionLag) what = "topics with max.compaction.lag.ms";
-  if (feature == Feature::kLead) what = "topics with lead.* settings";
-  if (feature == Feature::kKeys) what = "topics with key.* settings";
-  if (feature == Feature::kHistory) what = "topics with history.* settings";
-  if (feature == Feature::kPrefixPartitioner) what = "topics with key.partitioner=prefix";
-  if (feature == Feature::kDeletionProtection) what = "topics with deletion.protection";
-  return RefuseFeature(facts, feature, what);
 }
 
 // The advice names the id, so that it cannot expose a later topic of that name.
@@ -116,10 +102,8 @@ std::optional<Judgement> RefuseTarget(const Facts& facts, const Request& request
                              request.id->value(), ", so it was not ", verb));
 }
 
-// Programs of level 0 skip all tombstones, so they need a record that names the topic.
-std::vector<RecordFields> EncodeDeletion(const Catalog& catalog, const Topic& topic) {
-  std::vector<RecordFields> records = {EncodeCatalogRecord(
-      TopicDeletion{topic.id, catalog.Allows(Feature::kTopicTombstones) ? "" : topic.name})};
+std::vector<RecordFields> EncodeDeletion(const Topic& topic) {
+  std::vector<RecordFields> records = {EncodeCatalogRecord(TopicDeletion{topic.id, ""})};
   for (uint32_t index = 0; index < topic.partition_count; ++index) {
     records.push_back(EncodePartitionTombstone(PartitionId{topic.id, index}));
   }
@@ -151,7 +135,7 @@ std::optional<Judgement> RefuseNumbers(const Facts& facts, const TopicCreation& 
   if (creation.origins.empty() || !IsLegalOrigin({Offset(1), creation.after_epoch})) {
     return RefuseField("after_epoch", "needs origins, and must be in [0, 2^61]");
   }
-  return RefuseFeature(facts, Feature::kRestoreAfterEpoch, "restores with after_epoch");
+  return std::nullopt;
 }
 
 // A restored topic keeps the settings that it had.
@@ -203,13 +187,12 @@ Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
   if (replicas > live_count || replicas == 0) return RefuseTooFewNodes(facts, replicas, live_count);
   Judgement judgement;
   if (creation.replaces.has_value()) {
-    judgement.records = EncodeDeletion(facts.catalog, *facts.catalog.FindTopic(*creation.replaces));
+    judgement.records = EncodeDeletion(*facts.catalog.FindTopic(*creation.replaces));
   }
   judgement.topic = facts.catalog.next_topic_id();
-  judgement.Write(
-      Topic{judgement.topic, creation.name, creation.partitions, replicas + absent_count, policy,
-            creation.replaces,
-            facts.catalog.Allows(Feature::kBackupDigests) ? creation.backup_digest : ""});
+  judgement.Write(Topic{judgement.topic, creation.name, creation.partitions,
+                        replicas + absent_count, policy, creation.replaces,
+                        creation.backup_digest});
   const auto assignments = Place(live, creation.partitions, replicas, CountLoad(facts.catalog),
                                  ListRacks(facts.catalog), facts.nodes.weak, facts.nodes.full);
   for (uint32_t index = 0; index < creation.partitions; ++index) {
@@ -218,10 +201,8 @@ Judgement PlaceTopic(const Facts& facts, const TopicCreation& creation,
     plan.assignment = assignments[index];
     plan.assignment.insert(plan.assignment.end(), absent.begin(), absent.end());
     plan.origin = OriginOf(creation, index);
-    if (plan.origin.has_value() || facts.catalog.Allows(Feature::kInheritedEpochs)) {
-      plan.after_epoch =
-          plan.origin.has_value() ? creation.after_epoch : ForEmptyLog(creation.after_epoch);
-    }
+    plan.after_epoch =
+        plan.origin.has_value() ? creation.after_epoch : ForEmptyLog(creation.after_epoch);
     judgement.Write(plan);
   }
   judgement.Write(NextIds{TopicId(judgement.topic.value() + 1), facts.catalog.next_producer_id()});
@@ -235,7 +216,6 @@ Judgement ChangeSettings(const Facts& facts, Topic topic, const topics::TopicCon
     return RefuseField("config", std::string(status.message()));
   }
   if (*policy == topic.policy) return {};
-  if (auto refusal = RefuseSettings(facts, *policy)) return *std::move(refusal);
   topic.policy = *policy;
   Judgement judgement;
   judgement.Write(topic);
@@ -263,9 +243,6 @@ Judgement AddPartitions(const Facts& facts, Topic topic, uint32_t count) {
     return RefuseField("partitions",
                        "the topic predates a recovery of the metadata log, so it cannot grow in "
                        "place; repartition a backup with 'quorumctl rewrite'");
-  }
-  if (auto refusal = RefuseFeature(facts, Feature::kAddedPartitions, "added partitions")) {
-    return *std::move(refusal);
   }
   if (auto refusal = RefuseAboveQuota(facts, as_new)) return *std::move(refusal);
   const std::vector<ReplicaKey> live = LiveReplicas(facts);
@@ -298,7 +275,6 @@ Judgement AddReplicas(const Facts& facts, Topic topic, uint32_t count) {
   if (count > before && count > kAssignedMax) {
     return RefuseField("replicas", absl::StrCat("must be at most ", kAssignedMax));
   }
-  if (auto refusal = RefuseVoterChanges(facts)) return *std::move(refusal);
   const std::vector<ReplicaKey> live = LiveReplicas(facts);
   std::vector<ReplicaKey> healthy;
   std::vector<ReplicaKey> with_room;
@@ -376,10 +352,6 @@ Judgement Judge(const Facts& facts, const TopicCreation& creation) {
   if (existing != nullptr && existing->policy.deletion_protection) {
     return RefuseProtected(facts, *existing, "replaced");
   }
-  const bool plain = *policy == CleanupPolicy() && creation.origins.empty() && existing == nullptr;
-  if (!plain) {
-    if (auto refusal = RefuseSettings(facts, *policy)) return *std::move(refusal);
-  }
   if (auto refusal = RefuseAboveQuota(facts, creation)) return *std::move(refusal);
   return PlaceTopic(facts, creation, *policy);
 }
@@ -414,7 +386,7 @@ Judgement Judge(const Facts& facts, const TopicRemoval& removal) {
   Judgement judgement;
   judgement.topic = topic.id;
   judgement.result.deleted = topic.id;
-  judgement.records = EncodeDeletion(facts.catalog, topic);
+  judgement.records = EncodeDeletion(topic);
   return judgement;
 }
 

@@ -120,8 +120,9 @@ void CatalogLeader::Conclude() {
 // Present while the change must wait, and lets others pass: its answer if it waits in vain.
 std::optional<ControllerResult> CatalogLeader::FindHold(const Change& change) const {
   const auto* creation = std::get_if<TopicCreation>(&change.request);
-  std::optional<Judgement> held;
-  if (creation != nullptr) held = HoldForFounders(MakeFacts(), *creation);
+  const Facts facts = MakeFacts();
+  std::optional<Judgement> held = HoldForRaise(facts, change.request);
+  if (!held.has_value() && creation != nullptr) held = HoldForFounders(facts, *creation);
   if (!held.has_value()) return std::nullopt;
   held->result.hint = follower_.hint();
   return std::move(held->result);
@@ -159,18 +160,21 @@ void CatalogLeader::RepairIfDue() {
   Begin();
 }
 
-// The bootstrap goes before all other changes too, because it sets the first ids.
+// The bootstrap goes before all other changes too, because it sets the first ids. So does the raise
+// of an old cluster, for which they wait.
 void CatalogLeader::BootstrapIfDue() {
   if (!follower_.leads() || under_way_.has_value() || loop_.now < bootstrap_at_) return;
-  if (!AwaitsBootstrap(MakeFacts())) return;
+  const bool bootstraps = AwaitsBootstrap(MakeFacts());
+  // Decide checks the raise again, with a fresh list of voters and live nodes.
+  if (!bootstraps && (MustSkipIds(MakeFacts()) || !IsRaiseDue(MakeFacts()))) return;
   bootstrap_at_ = loop_.now + config_.retry;
-  changes_.push_front(Change{ClusterBootstrap(), kNever, nullptr});
+  const ChangeRequest request = bootstraps ? ChangeRequest(ClusterBootstrap()) : LevelRaise();
+  changes_.push_front(Change{request, kNever, nullptr});
   Begin();
 }
 
 void CatalogLeader::SweepIfIdle() {
   if (!follower_.leads() || under_way_.has_value() || !changes_.empty()) return;
-  if (!catalog_.Allows(Feature::kTopicTombstones)) return;
   if (catalog_.kept_deletions().empty()) return;
   if (loop_.now < sweep_at_) return;
   sweep_at_ = loop_.now + config_.retry;

@@ -173,7 +173,7 @@ void Planning::OnLeadEnded() {
 }
 
 void Planning::RunPlanning() {
-  if (!follower_.leads() || !catalog_.Allows(Feature::kVoterChanges)) return;
+  if (!follower_.leads()) return;
   SettleIfDue();
   RearrangeIfDue();
 }

@@ -142,7 +142,6 @@ void LocalPlans::ResetPlan(PartitionId id) {
 
 void LocalPlans::FollowPlans(bool shards_know_level) {
   if (!follower_.caught_up() || follower_.failed()) return;
-  if (!catalog_.Allows(Feature::kVoterChanges)) return;
   // A shard must know the level before it gets a plan that needs it.
   if (!shards_know_level) return;
   if (std::exchange(all_untold_, false)) {

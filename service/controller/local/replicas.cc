@@ -257,7 +257,7 @@ void NodeReplicas::ActOnCatalog(bool shards_know_level) {
     Introduce();
     if (registration_.was_registered()) CreateAssigned();
     DeleteRemoved(catalog_);
-    if (catalog_.Allows(Feature::kTopicTombstones)) ForgetDeleted();
+    ForgetDeleted();
   }
   NotePosition();
 }

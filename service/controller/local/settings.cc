@@ -1,10 +1,11 @@
 #include "service/controller/local/settings.h"
 
+#include <algorithm>
 #include <functional>
 #include <iterator>
 #include <utility>
 
-#include "service/base/format_level.h"
+#include "service/base/plant.h"
 
 namespace quorum::controller {
 namespace {
@@ -39,7 +40,6 @@ bool ShardSettings::IsWorthCompacting() const {
 
 // Followers are told too, so that the next leader goes on.
 void ShardSettings::TellMetadataPolicy() {
-  if (!catalog_.Allows(Feature::kPoints)) return;
   shard::PolicyCall call;
   call.partition = kMetadataPartition;
   call.policy.kind = CleanupPolicy::Kind::kCompact;
@@ -82,8 +82,14 @@ void ShardSettings::NoteSettings(TopicId topic) {
   }
 }
 
+bool ShardSettings::IsHeldBack() const {
+  // A catalog that is read again begins at level 0.
+  return std::max(catalog_.format_level(), told_.format_level) < config_.format_level_min() &&
+         !Planted(Plant::kLevelHoldsNothingBack);
+}
+
 void ShardSettings::TellShards() {
-  if (follower_.failed()) return;
+  if (follower_.failed() || IsHeldBack()) return;
   for (auto id = untold_.begin(); id != untold_.end();) {
     id = TellPolicy(*id) ? untold_.erase(id) : std::next(id);
   }

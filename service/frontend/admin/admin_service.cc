@@ -152,9 +152,6 @@ void ServeCreateTopic(const ClientCall<v1::CreateTopicRequest, v1::CreateTopicRe
   if (const auto error = DecodeCreation(call.request, &creation)) return call.Fail(*error);
   ChangeSteps<v1::CreateTopicResponse> steps;
   steps.topic = call.request.name();
-  if (!creation.config.empty() || !creation.origins.empty() || creation.replaces.has_value()) {
-    steps.level = kLevelOfPoints;
-  }
   steps.encode = TopicEncoder<v1::CreateTopicResponse>(call.parts.hints);
   ChangeCatalog(call, creation, std::move(steps));
 }
@@ -176,9 +173,6 @@ void ServeAlterTopic(const ClientCall<v1::AlterTopicRequest, v1::AlterTopicRespo
   if (const auto error = DecodeAlteration(call.request, &alteration)) return call.Fail(*error);
   ChangeSteps<v1::AlterTopicResponse> steps;
   steps.topic = call.request.name();
-  // Both fields came with the same release, although more replicas need no new kind of record.
-  const bool grows = call.request.has_partitions() || call.request.has_replicas();
-  steps.level = grows ? kLevelOfAddedPartitions : kLevelOfPoints;
   steps.encode = TopicEncoder<v1::AlterTopicResponse>(call.parts.hints);
   ChangeCatalog(call, alteration, std::move(steps));
 }
@@ -231,7 +225,6 @@ void ServeUpgradeCluster(
   for (const int32_t node : request.without_node_ids()) upgrade.without.emplace_back(node);
 
   ChangeSteps<v1::UpgradeClusterResponse> steps;
-  steps.level = kLevelOfPoints;
   steps.encode = [](const controller::ControllerResult& result, v1::UpgradeClusterResponse* made) {
     made->set_format_level(result.format_level);
     made->set_previous_format_level(result.previous_format_level);

@@ -102,7 +102,6 @@ void ServeAlterAccess(const ClientCall<v1::AlterAccessRequest, v1::AlterAccessRe
   alteration.validate_only = call.request.validate_only();
   ChangeSteps<v1::AlterAccessResponse> steps;
   steps.validate_only = alteration.validate_only;
-  steps.level = LevelOf(Feature::kAccess);
   steps.encode = [&catalog = call.parts.catalog, changes = !alteration.validate_only](
                      const controller::ControllerResult&, v1::AlterAccessResponse* made) {
     // The controller answers only after its own copy shows the change.

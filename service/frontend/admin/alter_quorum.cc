@@ -170,7 +170,6 @@ ChangeSteps<Response> StepsOf(ClientParts& parts,
   const std::string& topic = changes->front().topic;
   const auto same = [&topic](const NamedChange& named) { return named.topic == topic; };
   if (std::all_of(changes->begin(), changes->end(), same)) steps.topic = topic;
-  steps.level = kLevelOfVoterChanges;
   steps.validate_only = validate_only;
   steps.ask = [&parts, changes, validate_only, deadline](controller::ControllerDone done) {
     Ask(parts, *changes, {{}, validate_only, deadline}, std::move(done));

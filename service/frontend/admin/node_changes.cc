@@ -30,7 +30,6 @@ void ServeDrainNode(const ClientCall<v1::DrainNodeRequest, v1::DrainNodeResponse
   if (call.request.cancel()) drain.kind = Kind::kCancel;
 
   ChangeSteps<v1::DrainNodeResponse> steps;
-  steps.level = kLevelOfVoterChanges;
   steps.encode = [](const controller::ControllerResult& result, v1::DrainNodeResponse* made) {
     made->set_replica_count(result.replicas_left);
   };
@@ -41,7 +40,6 @@ void ServeRemoveNode(const ClientCall<v1::RemoveNodeRequest, v1::RemoveNodeRespo
   if (call.request.node_id() < 1) return call.Fail(NoNodeId());
   const controller::RemovalRequest removal{NodeId(call.request.node_id()), call.request.lost()};
   ChangeSteps<v1::RemoveNodeResponse> steps;
-  steps.level = kLevelOfVoterChanges;
   ChangeCatalog(call, removal, std::move(steps));
 }
 

@@ -36,9 +36,6 @@ grpc::Status StatusOfVerdict(shard::RefillVerdict verdict,
       return refuse("the replica is not quarantined, so it needs no rebuild");
     case shard::RefillVerdict::kElectionDamaged:
       return refuse("the replica may have lost a vote; replace the data directory of the node");
-    case shard::RefillVerdict::kLevelTooLow:
-      return refuse("a rebuild needs format level 1; run: quorumctl cluster upgrade",
-                    v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW);
     case shard::RefillVerdict::kNoPeer:
       return refuse("there is no other replica to load from; restore the topic from a backup");
     case shard::RefillVerdict::kNoSource:

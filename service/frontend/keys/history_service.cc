@@ -307,7 +307,7 @@ void ServeHistory(ReadParts& readers, const HistoryCall& call) {
         "is not the next_page_token of a History with these keys, times and partition"));
   }
   AskedTopic asked = TopicAskedBy(request, /*needs_all=*/true);
-  asked.feature = Feature::kHistory;
+  asked.service = "HistoryService";
   if (token.has_value() && !asked.id.has_value()) asked.id = token->topic;
   const auto start = [&readers, call, filter, token](const KeyTopic& topic) {
     std::make_shared<HistoryFlow>(readers, call, topic, filter)->Start(token);

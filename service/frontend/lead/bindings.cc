@@ -31,13 +31,6 @@ using BindingForwarder = EntryForwarder<v1::ExchangeBindingsRequest, v1::Exchang
 // A node that takes longer probably hangs, and its partitions have other leaders by then.
 constexpr Duration kBindingHopMax = std::chrono::seconds(10);
 
-CallError LevelBelowLead() {
-  return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
-                   absl::StrCat("Lead needs format level ", LevelOf(Feature::kLead),
-                                "; start all nodes with this version, then "
-                                "run: quorumctl cluster upgrade"));
-}
-
 void EncodeBound(const BoundProducer& producer, v1::BoundProducer* message) {
   message->set_producer_id(producer.id);
   message->set_producer_epoch(producer.epoch);
@@ -140,9 +133,6 @@ class RoutedBinding : public RoutedCall {
     error_.Clear();
     if (report_.outcome == BindingOutcome::kBound || report_.outcome == BindingOutcome::kFound) {
       return Ended(AttemptResult::kDone);
-    }
-    if (result.error == raft::RaftError::kUnsupportedVersion) {
-      return Refuse(LevelBelowLead());
     }
     // A grant is a record in the log, so it fails in the same ways as an append.
     shard::AppendResult as_append;
@@ -312,11 +302,6 @@ void ExchangeBindings(ClientParts& parts, BindingsCall call,
     std::make_shared<RoutedBinding>(parts, options, target, entry, done)->Start();
   }
   target->forwarder->Flush();
-}
-
-std::optional<CallError> RefuseGrants(const ClientParts& parts) {
-  if (LevelAllows(parts.catalog.FormatLevel(), Feature::kLead)) return std::nullopt;
-  return LevelBelowLead();
 }
 
 BindingService::BindingService(ClientParts& parts) : ClientService("quorum.v1.NodeService", parts) {

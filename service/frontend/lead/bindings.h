@@ -55,9 +55,6 @@ struct BindingAnswer {
 void ExchangeBindings(ClientParts& parts, BindingsCall call,
                       std::function<void(std::vector<BindingAnswer>)> take);
 
-// FORMAT_LEVEL_TOO_LOW if the cluster's version of the record formats does not allow grants yet.
-std::optional<CallError> RefuseGrants(const ClientParts& parts);
-
 // The server side: the method ExchangeBindings of NodeService.
 class BindingService : public ClientService {
  public:

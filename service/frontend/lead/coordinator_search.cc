@@ -156,15 +156,6 @@ class StreamSearch final : public CoordinatorSearch {
     }
   }
 
-  // Cluster metadata that is still being read may show a former format level.
-  std::variant<FoundPartition, CallError> Find() const override {
-    std::variant<FoundPartition, CallError> found = CoordinatorSearch::Find();
-    if (!kIsMember || std::holds_alternative<CallError>(found)) return found;
-    const std::optional<CallError> too_low = RefuseGrants(parts_);
-    if (!too_low.has_value()) return found;
-    return parts_.catalog.CaughtUp() ? *too_low : CatalogNotRead();
-  }
-
   void Use(LeadDriver& driver) override {
     if (options().forwarded) stream_->Acknowledge();
     if constexpr (kIsMember) {

@@ -39,9 +39,6 @@ struct ChangeSteps {
   std::string topic;
   // The request changes nothing, and only asks whether the change would be made.
   bool validate_only = false;
-  // The format level that the program of the controller must support. An older one would ignore
-  // the fields that it does not know, and make another change than the client has asked for.
-  uint32_t level = 0;
   // Asks this node's controller.
   std::function<void(controller::ControllerDone)> ask;
   // False for a change that no client can see in the catalog, so that no call waits for it.
@@ -93,21 +90,7 @@ class CatalogChange : public RoutedCall {
                                                                        : AttemptResult::kRefused);
   }
 
-  bool Understands(NodeId target) const {
-    if (parts_.catalog.FormatLevel() >= steps_.level) return true;
-    const std::vector<controller::NodeView> nodes = parts_.catalog.Nodes();
-    return std::any_of(nodes.begin(), nodes.end(), [&](const controller::NodeView& node) {
-      return node.key.id == target && node.format_level >= steps_.level;
-    });
-  }
-
-  void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override {
-    if (!Understands(target)) {
-      const std::optional<ReplicaKey> leader = parts_.hints.Find(kMetadataPartition).leader;
-      const bool certain = parts_.catalog.CaughtUp() && leader.has_value() &&
-                           leader == KeyOfNode(parts_.catalog, target);
-      return certain ? Refuse(OlderController(target)) : Ended(AttemptResult::kNotSent);
-    }
+  void TryAt(NodeId /*target*/, const std::shared_ptr<PeerChannel>& channel) override {
     ForwardAttempt<Response>(*channel, options().caller.get(), request_, options().deadline,
                              Then(&CatalogChange::OnForwarded), &trailers_);
   }

@@ -121,12 +121,4 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
                 "does not know: report it with the server's log");
 }
 
-CallError OlderController(NodeId node) {
-  return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
-                   absl::StrCat("the controller, node ", node.value(),
-                                ", runs a version that does not support this change: update all "
-                                "nodes, and run: quorumctl cluster upgrade"))
-      .With("node_ids", node.value());
-}
-
 }  // namespace quorum::transport

@@ -14,7 +14,4 @@ namespace quorum::transport {
 // `result` must hold an error. `topic` is the name that the client used.
 CallError ErrorOf(const controller::ControllerResult& result, const std::string& topic);
 
-// The error for a change that the program of the controller, `node`, does not know.
-CallError OlderController(NodeId node);
-
 }  // namespace quorum::transport

@@ -25,10 +25,6 @@ std::optional<CallError> StartRefusalError(const shard::StartResult& result) {
           v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
           "the topic does not allow this call: a trim needs cleanup.policy=delete, an upload needs "
           "cleanup.policy=snapshot, and a restore needs a partition that was created for it");
-    case shard::StartRefusal::kLevelTooLow:
-      return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
-                       "the format level of the cluster is too low: update all nodes, and "
-                       "run: quorumctl cluster upgrade");
     case shard::StartRefusal::kAboveWatermark:
       return CallError(v1::ERROR_REASON_OFFSET_OUT_OF_RANGE,
                        absl::StrCat("the offset is not committed: name one up to ", end))

@@ -79,7 +79,6 @@ struct Successions {
 // A partition that has lost its majority does not count, because its move cannot end.
 Successions CountSuccessions(const controller::CatalogView& view, const ReplicaKey& self) {
   Successions found;
-  if (view.FormatLevel() < kLevelOfVoterChanges) return found;
   std::set<ReplicaKey> others;
   for (const controller::NodeView& node : view.Nodes()) {
     if (node.key != self) others.insert(node.key);

@@ -499,7 +499,7 @@ NodeStats Server::Node::Stats() const {
   }
   stats.histories = HistoryRows(histories, stats.key_topics_max, clock.WallTimeMs());
   stats.format_level = controller->view().FormatLevel();
-  stats.silence_timeout = raft::SilenceTimeoutAt(config.shard.raft, stats.format_level);
+  stats.silence_timeout = raft::SilenceTimeoutOf(config.shard.raft);
   stats.founding_number = controller->view().FoundingNumber();
   stats.bugs = BugCount().load();
   stats.ready = health.ready();

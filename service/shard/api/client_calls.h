@@ -157,7 +157,7 @@ struct BindProducerCall {
 
 struct BindingResult {
   BindingReport report;
-  // With kRefused, one of these says why. kUnsupportedVersion: the format level is too low.
+  // With kRefused, one of these says why.
   raft::RaftError error = raft::RaftError::kNone;
   // kStorageFull, kFilesLost or kRestoring.
   AppendRefusal refusal = AppendRefusal::kNone;
@@ -274,7 +274,6 @@ enum class StartRefusal {
   kNone,
   // The policy of the topic does not allow the call, or the partition awaits no restored image.
   kWrongPolicy,
-  kLevelTooLow,
   // The offset lies above `high_watermark`.
   kAboveWatermark,
   // The upload does not end above the adopted image.
@@ -483,7 +482,7 @@ struct CompactCall {
 };
 
 // Tells a replica which voters its partition should have. A leader follows the plan. The call must
-// come only from format level kLevelOfVoterChanges on, and only after the partition was created.
+// come only after the partition was created.
 // The plan is not stored, so each start of the process must tell it again. A plan of a lower
 // version than the last one is ignored.
 //
@@ -510,7 +509,6 @@ enum class RefillVerdict {
   kNotQuarantined,
   // The replica may have forgotten a vote. Its directory must be replaced.
   kElectionDamaged,
-  kLevelTooLow,
   // The partition has no other replica.
   kNoPeer,
   // No leader has answered in time, and no voter has shown a log that reaches the end of this one.

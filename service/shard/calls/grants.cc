@@ -58,9 +58,6 @@ int64_t IdOfFirstGrant(TopicId topic, Offset offset) {
 void Appends::OnCall(BindIfCall call, Steps& steps) {
   const HostedReplica* hosted = AdmitBinding(call.partition, call.deadline, call.done);
   if (hosted == nullptr) return;
-  if (!writer_.Allows(Feature::kLead)) {
-    return call.done(Unbound(raft::RaftError::kUnsupportedVersion));
-  }
   const ProducerStates& producers = hosted->log.derived.producers();
   const Epoch epoch = hosted->replica.election().epoch;
   if (!IsExpected(call.conditional_bind, producers.HolderOf(call.name, epoch))) {

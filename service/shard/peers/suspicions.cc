@@ -17,8 +17,7 @@ bool Suspicions::OnlyObserves(const FollowerSession& session) const {
 void Suspicions::Run(Steps& steps) {
   if (due_ != kNever && context_.now < due_) return;
   const raft::Config& config = context_.config.raft;
-  const SilenceDetector::Rules rules{raft::SilenceTimeoutAt(config, writer_.format_level()),
-                                     config.fetch_timeout};
+  const SilenceDetector::Rules rules{raft::SilenceTimeoutOf(config), config.fetch_timeout};
   if (context_.seams.silence == nullptr || rules.timeout == Duration::zero()) return;
   std::map<ReplicaKey, Lane> watched;
   for (const auto& [link, session] : sessions_.all()) {

@@ -10,16 +10,14 @@
 #include "service/base/ids.h"
 #include "service/base/time.h"
 #include "service/shard/peers/replica_timers.h"
-#include "service/shard/state/round_writer.h"
 #include "service/shard/state/steps.h"
 
 namespace quorum::shard {
 
 class Suspicions {
  public:
-  Suspicions(const ShardContext& context, const ReplicaTable& replicas, const RoundWriter& writer,
-             FollowerSessions* sessions)
-      : context_(context), replicas_(replicas), writer_(writer), sessions_(*sessions) {}
+  Suspicions(const ShardContext& context, const ReplicaTable& replicas, FollowerSessions* sessions)
+      : context_(context), replicas_(replicas), sessions_(*sessions) {}
 
   // Call this in each round.
   void Run(Steps& steps);
@@ -32,7 +30,6 @@ class Suspicions {
 
   const ShardContext& context_;
   const ReplicaTable& replicas_;
-  const RoundWriter& writer_;
   FollowerSessions& sessions_;
   std::set<ReplicaKey> suspected_;
   // kNever while nothing is watched.

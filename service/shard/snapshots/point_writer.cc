@@ -11,11 +11,9 @@
 
 namespace quorum::shard {
 
-bool PointWriter::LevelAllowsPoints() const { return writer_.Allows(Feature::kPoints); }
-
 bool PointWriter::MayAppend(const HostedReplica& hosted) const {
   const raft::Replica& replica = hosted.replica;
-  if (!LevelAllowsPoints() || !replica.is_ready_leader()) return false;
+  if (!replica.is_ready_leader()) return false;
   // The core would refuse the record.
   if (replica.hands_over()) return false;
   const size_t pending = std::get<raft::Leader>(replica.state().role).pending_appends.size();

@@ -12,7 +12,6 @@
 #include "service/base/log_point.h"
 #include "service/shard/peers/session_tables.h"
 #include "service/shard/state/hosted_replica.h"
-#include "service/shard/state/round_writer.h"
 #include "service/shard/state/shard_context.h"
 #include "service/shard/state/steps.h"
 
@@ -20,11 +19,9 @@ namespace quorum::shard {
 
 class PointWriter {
  public:
-  PointWriter(const ShardContext& context, const LeaderSessions& sessions,
-              const RoundWriter& writer)
-      : context_(context), sessions_(sessions), writer_(writer) {}
+  PointWriter(const ShardContext& context, const LeaderSessions& sessions)
+      : context_(context), sessions_(sessions) {}
 
-  bool LevelAllowsPoints() const;
   // Whether the replica would take a LogPoint now.
   bool MayAppend(const HostedReplica& hosted) const;
 
@@ -43,7 +40,6 @@ class PointWriter {
  private:
   const ShardContext& context_;
   const LeaderSessions& sessions_;
-  const RoundWriter& writer_;
 };
 
 }  // namespace quorum::shard

@@ -10,7 +10,6 @@ RefillVerdict Refills::Judge(const HostedReplica* hosted) const {
   if (hosted == nullptr) return RefillVerdict::kUnknownPartition;
   if (!hosted->replica.quarantine().has_value()) return RefillVerdict::kNotQuarantined;
   if (hosted->election_damaged) return RefillVerdict::kElectionDamaged;
-  if (!writer_.Allows(Feature::kPromisedEnds)) return RefillVerdict::kLevelTooLow;
   const bool alone = raft::Acquaintances(hosted->replica.state(), std::nullopt).empty();
   return alone ? RefillVerdict::kNoPeer : RefillVerdict::kBegun;
 }

@@ -17,7 +17,6 @@
 #include "service/shard/api/client_calls.h"
 #include "service/shard/state/agenda.h"
 #include "service/shard/state/hosted_replica.h"
-#include "service/shard/state/round_writer.h"
 #include "service/shard/state/shard_context.h"
 #include "service/shard/state/steps.h"
 
@@ -25,9 +24,8 @@ namespace quorum::shard {
 
 class Refills {
  public:
-  Refills(const ShardContext& context, const ReplicaTable& replicas, const RoundWriter& writer,
-          Agenda* agenda)
-      : context_(context), replicas_(replicas), writer_(writer), agenda_(*agenda) {}
+  Refills(const ShardContext& context, const ReplicaTable& replicas, Agenda* agenda)
+      : context_(context), replicas_(replicas), agenda_(*agenda) {}
 
   void OnCall(const RefillCall& call);
   void Look(const HostedReplica& hosted, Steps& steps);
@@ -50,7 +48,6 @@ class Refills {
 
   const ShardContext& context_;
   const ReplicaTable& replicas_;
-  const RoundWriter& writer_;
   Agenda& agenda_;
   std::map<PartitionId, Asking> asking_;
 };

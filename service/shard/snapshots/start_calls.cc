@@ -72,7 +72,6 @@ std::optional<StartResult> StartCalls::Judge(PartitionId partition, const Waitin
   const HostedReplica* hosted = replicas_.Find(partition);
   if (hosted == nullptr) return Failed(raft::RaftError::kUnknownTopicOrPartition);
   if (!hosted->replica.is_ready_leader()) return Failed(raft::RaftError::kNotLeaderOrFollower);
-  if (!points_.LevelAllowsPoints()) return ResultOf(*hosted, StartRefusal::kLevelTooLow);
   const ImageId& image = call.image;
   StartResult result = ResultOf(*hosted, JudgePolicy(*hosted, image));
   result.adopted = result.refusal == StartRefusal::kNone && Fulfils(result.image, image);

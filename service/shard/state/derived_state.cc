@@ -61,15 +61,9 @@ void DerivedState::Commit(Offset end) {
   points_.Commit(producers_.committed());
 }
 
-void DerivedState::TakeUnwritten(PartitionId partition, uint32_t format_level,
-                                 storage::WriteSet* writes) {
+void DerivedState::TakeUnwritten(PartitionId partition, storage::WriteSet* writes) {
   points_.TakeUnwritten(partition, writes);
-  storage::PutProducers producers = producers_.TakeUnwritten(partition);
-  if (!LevelAllows(format_level, Feature::kLogBytes)) {
-    producers.summary.bytes_estimated = false;
-    if (!producers.summary.digest.has_value()) producers.summary.bytes = 0;
-  }
-  writes->writes.push_back(std::move(producers));
+  writes->writes.push_back(producers_.TakeUnwritten(partition));
 }
 
 uint64_t DerivedState::BytesAbove(const PointState* point) const {

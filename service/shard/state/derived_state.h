@@ -38,9 +38,8 @@ class DerivedState {
   void Commit(Offset end);
   void MoveStart(const LogStart& start) { points_.MoveStart(start); }
 
-  // Adds the changes of the committed state since the last call to `writes`. Leaves out what
-  // `format_level` does not allow.
-  void TakeUnwritten(PartitionId partition, uint32_t format_level, storage::WriteSet* writes);
+  // Adds the changes of the committed state since the last call to `writes`.
+  void TakeUnwritten(PartitionId partition, storage::WriteSet* writes);
 
   // The offset up to which the state is committed.
   Offset committed() const { return producers_.committed(); }

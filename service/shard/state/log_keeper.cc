@@ -23,9 +23,7 @@ bool LogKeeper::MayCompress(const HostedReplica& hosted, const RecordBatch& batc
                                 hosted.policy.kind == CleanupPolicy::Kind::kCompact;
   return context_.config.compresses_batches && !batch.control() &&
          batch.size() >= context_.config.compressed_bytes_min &&
-         (!may_be_compacted || Planted(Plant::kCompactedTopicIsCompressed)) &&
-         (writer_.Allows(Feature::kCompressedBatches) ||
-          Planted(Plant::kLeaderCompressesBelowLevel));
+         (!may_be_compacted || Planted(Plant::kCompactedTopicIsCompressed));
 }
 
 // No timestamp of a batch is lower than that of the batch before it. Records may carry any time. So
@@ -116,10 +114,6 @@ void LogKeeper::Replace(HostedReplica& hosted, const LogStart& start) {
   if (start.state != nullptr) log.last_timestamp_ms = start.state->max_timestamp_ms;
   log.noted_bound = log.noted_derived = start.point().offset;
   log.write = log.start_write = writer_.number();
-  writer_.RaiseFormatLevel(LevelOf(Feature::kPoints));
-  for (const auto& [id, producer] : log.derived.producers().producers()) {
-    if (producer.grant.has_value()) writer_.RaiseFormatLevel(LevelOf(Feature::kLead));
-  }
   writer_.Add(storage::ReplaceLog{hosted.id, start});
   writer_.TouchLog(hosted.id);
 }
@@ -129,13 +123,6 @@ void LogKeeper::Add(HostedReplica& hosted, const RecordBatch& batch) {
   log.last_timestamp_ms = std::max(log.last_timestamp_ms, batch.max_timestamp_ms());
   const absl::StatusOr<BatchHeader> header = HeaderOf(batch);
   CHECK(header.ok()) << header.status();
-  if (header->point != nullptr) writer_.RaiseFormatLevel(LevelOf(Feature::kPoints));
-  if (batch.is_compressed() && !Planted(Plant::kCompressedBatchKeepsLevel)) {
-    writer_.RaiseFormatLevel(LevelOf(Feature::kCompressedBatches));
-  }
-  for (const auto& [offset, binding] : header->bindings) {
-    if (binding.instance.has_value()) writer_.RaiseFormatLevel(LevelOf(Feature::kLead));
-  }
   log.derived.Note(*header, LogIndexes{hosted.replica.log().epochs(), hosted.replica.voters()});
   cache_.Append(hosted.id, batch);
   writer_.Add(storage::AppendBatch{hosted.id, batch});
@@ -150,8 +137,7 @@ void LogKeeper::PutVoters(HostedReplica& hosted, Offset offset, const VoterSet& 
 
 // A quarantined replica may lack a set, and a new sum would hide that.
 void LogKeeper::NoteVoterRows(HostedReplica& hosted) {
-  if (hosted.log.has_voter_row_sum || !writer_.Allows(Feature::kVoterRowSums) ||
-      hosted.replica.quarantine().has_value()) {
+  if (hosted.log.has_voter_row_sum || hosted.replica.quarantine().has_value()) {
     return;
   }
   const Offset start = hosted.points().start().point().offset;
@@ -181,7 +167,7 @@ void LogKeeper::NoteDerived(HostedReplica& hosted) {
   KeptLog& log = hosted.log;
   if (log.derived.committed() <= log.noted_derived) return;
   log.noted_derived = log.derived.committed();
-  log.derived.TakeUnwritten(hosted.id, writer_.format_level(), writer_.writes());
+  log.derived.TakeUnwritten(hosted.id, writer_.writes());
   log.points_write = writer_.number();
   log.note_derived_at = context_.now + context_.config.producers_interval;
 }

@@ -40,13 +40,8 @@ class RoundWriter {
   // Makes this round store the changes of KnownStarts, even if it has no other write.
   void StoreStarts() { writes_.stores_starts = writes_.exact_floor = true; }
 
-  // Stores a higher format level of the directory, before anything of that level is added. Nodes
-  // write something new only after the catalog has committed its level. So a record from a leader
-  // proves the level too.
+  // Stores a higher format level of the directory, before anything of that level is added.
   void RaiseFormatLevel(uint32_t level);
-  // Whether the level of the directory allows the feature.
-  bool Allows(Feature feature) const { return LevelAllows(format_level_, feature); }
-  uint32_t format_level() const { return format_level_; }
   // The writes of this round hold a part of the partition's log, or its election state.
   void TouchLog(PartitionId partition) { round_.logs.insert(partition); }
   void TouchElection(PartitionId partition) { round_.elections.push_back(partition); }

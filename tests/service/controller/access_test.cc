@@ -59,7 +59,6 @@ class AccessTest : public MovingCluster {
     Start(3, 1, [this](ControllerConfig* config) {
       config->fold_dead_min = 20;
       config->image_piece_bytes = 200;
-      config->format_level_max = level_max_;
       if (formatted_with_admins_.count(config->self.id.value()) == 0) return;
       config->first_admins = Putting(kFirstAdmin);
       config->first_admins.put_tokens = {kFirstToken};
@@ -126,7 +125,6 @@ class AccessTest : public MovingCluster {
   }
 
   std::set<int> formatted_with_admins_;
-  uint32_t level_max_ = kFormatLevelMax;
 };
 
 TEST(AccessRecordsTest, HaveTheKeysOfTheSchemaAndTombstonesRemoveThem) {
@@ -349,19 +347,6 @@ TEST_F(LateFounderTest, DoesNotUndoARevocation) {
   Commit(Revoking(kFirstAdmin));
   ChangeControllerUntil([&](int id) { return id == late_; });
   EXPECT_EQ(catalog().access().size(), 0u);
-}
-
-TEST_F(AccessTest, NothingIsWrittenBelowTheFormatLevel) {
-  level_max_ = 1;
-  formatted_with_admins_ = {1, 2, 3};
-  StartNodes();
-  level_max_ = kFormatLevelMax;
-  RestartAll();
-  ASSERT_TRUE(AllAgree());
-  EXPECT_EQ(Change(Putting(kSlashedGrant)).error, ControllerError::kLevelTooLow);
-  EXPECT_EQ(catalog().access().size(), 0u);
-  ASSERT_EQ(cluster().Ask(ClusterUpgrade()).error, ControllerError::kNone);
-  EXPECT_EQ(Change(Putting(kSlashedGrant), "cn:first").error, ControllerError::kNone);
 }
 
 TEST_F(AccessTest, ConcurrentCreationsNeverPassAQuota) {

@@ -1,9 +1,8 @@
-// The first change of a new catalog, and the way up from the levels of earlier releases.
+// The first change of a new catalog.
 
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstdint>
 #include <vector>
 
@@ -28,14 +27,6 @@ bool AwaitAllRegistered(MiniCluster& cluster) {
   });
 }
 
-// Stops the node, and returns the format level of its directory.
-uint32_t StopAndReadLevel(MiniNode& node) {
-  node.Stop();
-  storage::RecoveredStore store;
-  CHECK(!node.disk().Recover({"mini", node.key().id}, &store).has_value());
-  return store.format_level;
-}
-
 TEST(BirthTest, AMajorityOfFoundersBeginsAtTheHighestLevel) {
   MiniCluster cluster(3, 0);
   cluster.node(3).Stop();
@@ -45,6 +36,13 @@ TEST(BirthTest, AMajorityOfFoundersBeginsAtTheHighestLevel) {
   creation.name = "table";
   creation.config = {{"cleanup.policy", "compact"}};
   EXPECT_EQ(cluster.Ask(creation).error, ControllerError::kNone);
+}
+
+TEST(BirthTest, FoundersOfAnEarlierReleaseBeginAtTheLowestLevel) {
+  MiniCluster cluster(1, 0, nullptr, /*level=*/0);
+  ASSERT_TRUE(AwaitAllRegistered(cluster));
+  EXPECT_EQ(LeadersCatalog(cluster).format_level(), kFormatLevelMin);
+  EXPECT_GE(LeadersCatalog(cluster).founding_number(), kFoundingNumberMin);
 }
 
 TEST(BirthTest, IdsBeginWithTheFoundingNumberUnderEveryController) {
@@ -80,49 +78,6 @@ TEST(BirthTest, TheNumberNeverChangesAndMustBeInRange) {
   for (const uint32_t number : {0u, kFoundingNumberEnd}) {
     EXPECT_FALSE(DecodeCatalogRecord(EncodeCatalogRecord(FoundingMark{number})).ok());
   }
-}
-
-// Programs of level 1 have founded the cluster without founder 3, and were then replaced.
-class LevelOneTest : public testing::Test {
- protected:
-  void SetUp() override {
-    cluster_.node(3).Stop();
-    ASSERT_TRUE(AwaitAllRegistered(cluster_));
-    level_max_ = kFormatLevelMax;
-    for (MiniNode* node : cluster_.Up()) {
-      node->Stop();
-      node->Start();
-    }
-    ASSERT_TRUE(AwaitAllRegistered(cluster_));
-  }
-
-  uint32_t level_max_ = 1;
-  MiniCluster cluster_{3, 0,
-                       [this](ControllerConfig* config) { config->format_level_max = level_max_; }};
-};
-
-TEST_F(LevelOneTest, DirectoriesOfTheNewProgramKeepTheLevelOfTheCluster) {
-  cluster_.node(3).Start();
-  cluster_.Join(4);
-  ASSERT_TRUE(AwaitAllRegistered(cluster_));
-  cluster_.RunFor(std::chrono::seconds(3));
-  EXPECT_EQ(LeadersCatalog(cluster_).format_level(), 1u);
-  for (const int id : {1, 3, 4}) EXPECT_EQ(StopAndReadLevel(cluster_.node(id)), 1u) << id;
-}
-
-TEST_F(LevelOneTest, TheUpgradeRaisesEachDirectoryAndKeepsTheIds) {
-  EXPECT_EQ(cluster_.Ask(ClusterUpgrade()).blocking_nodes, std::vector{NodeId(3)});
-  cluster_.node(3).Start();
-  ASSERT_TRUE(AwaitAllRegistered(cluster_));
-  const ControllerResult raised = cluster_.Ask(ClusterUpgrade());
-  EXPECT_EQ(raised.previous_format_level, 1u);
-  EXPECT_EQ(raised.format_level, kFormatLevelMax);
-  const ControllerResult created = cluster_.Create("first", 1, 1);
-  ASSERT_EQ(created.error, ControllerError::kNone) << created.message;
-  EXPECT_EQ(created.topic->id, TopicId(2));
-  cluster_.RunFor(std::chrono::seconds(3));
-  EXPECT_EQ(LeadersCatalog(cluster_).founding_number(), 0u);
-  EXPECT_EQ(StopAndReadLevel(cluster_.node(3)), kFormatLevelMax);
 }
 
 }  // namespace

@@ -1,5 +1,4 @@
-// Format levels, topic settings, restores and the folding of the catalog, over real shards. A node
-// with format_level_max = 0 stands for an older program.
+// Topic settings, restores and the folding of the catalog, over real shards.
 
 #include <gtest/gtest.h>
 
@@ -48,7 +47,6 @@ Offset ImageEnd(MiniNode& node) { return node.FindStart(kMetadataPartition)->ima
 // Three voters and the observer 4.
 class CleanupTest : public testing::Test {
  protected:
-  explicit CleanupTest(std::set<int> old_nodes = {}) : old_nodes_(std::move(old_nodes)) {}
   void SetUp() override { Settle(); }
 
   // Waits until all running nodes are registered and have the same catalog.
@@ -83,7 +81,6 @@ class CleanupTest : public testing::Test {
                          std::optional<TopicId> id = std::nullopt) {
     return cluster_.Ask(TopicAlteration{name, id, config});
   }
-  ControllerResult Upgrade(const ClusterUpgrade& upgrade = {}) { return cluster_.Ask(upgrade); }
 
   // Writes enough dead records for an early fold, and waits until the log begins above them.
   void Fold() {
@@ -125,142 +122,25 @@ class CleanupTest : public testing::Test {
   MiniNode& leader() { return *CHECK_NOTNULL(cluster_.Controller()); }
   MiniNode& observer() { return cluster_.node(4); }
 
-  std::set<int> old_nodes_;
   bool full_ = false;
-  MiniCluster cluster_{3, 1, [this](ControllerConfig* config) {
-                         if (old_nodes_.count(config->self.id.value()) > 0)
-                           config->format_level_max = 0;
+  MiniCluster cluster_{3, 1, [](ControllerConfig* config) {
                          config->fold_dead_min = 50;
                          config->image_piece_bytes = 40;
                        }};
 };
 
-class UpgradeTest : public CleanupTest {
- protected:
-  UpgradeTest() : CleanupTest({1, 2, 3, 4}) {}
-
-  void Renew(const std::vector<int>& ids) {
-    for (const int id : ids) {
-      old_nodes_.erase(id);
-      Restart(id);
-    }
-  }
-
-  // Whether the log of the catalog has anything that a program of level 0 fails on or misreads.
-  bool HasNewRecords() {
-    std::optional<shard::ReadResult> read;
-    shard::ReadCall call;
-    call.partition = kMetadataPartition;
-    call.max_bytes = 1 << 20;
-    call.deadline = kNever;
-    call.done = [&](shard::ReadResult result) { read = std::move(result); };
-    CHECK(leader().shard()->Post(call));
-    CHECK(cluster_.RunUntil([&] { return read.has_value(); }));
-    for (const RecordBatch& batch : read->batches) {
-      if (HeaderOf(batch)->point != nullptr) return true;
-      const auto records = DecodeRecords(batch);
-      for (const DecodedRecord& record : *records) {
-        const RecordFields& fields = record.fields;
-        if (fields.key == "format-level") return true;
-        if (!fields.value.has_value() && fields.key->rfind("topic/", 0) == 0) return true;
-      }
-    }
-    return read->below_log_start;
-  }
-};
-
-TEST_F(UpgradeTest, C190_BeforeTheCommand_NothingNewIsWritten) {
-  // The controller comes last, so the others register with a program that drops their level.
-  const int first_leader = leader().key().id.value();
-  Renew({4, first_leader % 3 + 1, (first_leader + 1) % 3 + 1, first_leader});
-  const PartitionId plain = Spread(Creation("plain"));
-  EXPECT_EQ(Create(Retained("new")).error, Error::kLevelTooLow);
-  EXPECT_EQ(Alter("plain", {{"cleanup.policy", "delete"}}).error, Error::kLevelTooLow);
-  TopicCreation restore = Creation("plain");
-  restore.replaces = plain.topic;
-  EXPECT_EQ(Create(restore).error, Error::kLevelTooLow);
-  EXPECT_EQ(cluster_.Delete("plain").error, Error::kNone);
-  Settle();
-  EXPECT_FALSE(HasNewRecords());
-  EXPECT_EQ(CatalogOf(observer()).kept_deletions().size(), 1u);
-
-  EXPECT_EQ(Upgrade({kFormatLevelMax + 1, {}}).field, "format_level");
-  EXPECT_EQ(Upgrade().format_level, kFormatLevelMax);
-  EXPECT_EQ(Upgrade().previous_format_level, kFormatLevelMax);
-  EXPECT_EQ(Upgrade({0, {}}).field, "format_level");
-  EXPECT_EQ(Create(Retained("new")).error, Error::kNone);
-  Settle();
-  EXPECT_TRUE(HasNewRecords());
-  EXPECT_TRUE(CatalogOf(observer()).kept_deletions().empty());
-}
-
-TEST_F(UpgradeTest, C190_OldNode_BlocksUntilItIsLeftOutAndIsRefusedThen) {
-  Renew({1, 2, 3});
-  const ControllerResult blocked = Upgrade();
-  EXPECT_EQ(blocked.error, Error::kUpgradeBlocked);
-  EXPECT_EQ(blocked.blocking_nodes, std::vector{NodeId(4)});
-  EXPECT_EQ(Upgrade({1, {NodeId(4)}}).field, "without_node_ids");
-  EXPECT_EQ(Upgrade({1, {NodeId(9)}}).field, "without_node_ids");
-  observer().Stop();
-  cluster_.RunFor(seconds(5));
-  EXPECT_EQ(Upgrade().error, Error::kUpgradeBlocked);
-  EXPECT_EQ(Upgrade({1, {NodeId(4)}}).error, Error::kNone);
-
-  const Broker old = *CatalogOf(leader()).FindBroker(NodeId(4));
-  EXPECT_EQ(Register(cluster_, RegistrationOf(cluster_, old)).error, Error::kUnsupportedLevel);
-  observer().Start();
-  ASSERT_TRUE(cluster_.RunUntil([&] { return !observer().fenced().empty(); }));
-  EXPECT_FALSE(observer().refused());
-  Renew({4});
-}
-
-TEST_F(UpgradeTest, CompactionLag_NeedsLevelTwo) {
-  Renew({1, 2, 3, 4});
-  ASSERT_EQ(Upgrade({1, {}}).format_level, 1u);
-  const topics::TopicConfig config = {{"cleanup.policy", "compact"},
-                                      {"max.compaction.lag.ms", "9000"}};
-  Spread(Creation("table", {{"cleanup.policy", "compact"}}));
-  EXPECT_EQ(Create(Creation("new", config)).error, Error::kLevelTooLow);
-  EXPECT_EQ(Alter("table", config).error, Error::kLevelTooLow);
-  ASSERT_EQ(Upgrade().format_level, kFormatLevelMax);
-  EXPECT_EQ(Create(Creation("new", config)).error, Error::kNone);
-  EXPECT_EQ(Alter("table", config).error, Error::kNone);
-  Restart(4);
-  EXPECT_EQ(CatalogOf(observer()).FindTopic("table")->policy.compaction_lag_ms, 9000);
-}
-
-TEST_F(UpgradeTest, LeadSettings_NeedLevelTwo) {
-  Renew({1, 2, 3, 4});
-  ASSERT_EQ(Upgrade({1, {}}).format_level, 1u);
-  const topics::TopicConfig config = {
-      {"lead.timeout.ms", "20000"}, {"lead.grace.ms", "20000"}, {"lead.standbys", "1"}};
-  Spread(Creation("jobs"));
-  EXPECT_EQ(Create(Creation("new", config)).error, Error::kLevelTooLow);
-  EXPECT_EQ(Alter("jobs", config).error, Error::kLevelTooLow);
-  ASSERT_EQ(Upgrade().format_level, kFormatLevelMax);
-  EXPECT_EQ(Alter("jobs", config).error, Error::kNone);
-  EXPECT_EQ(Alter("jobs", {{"cleanup.policy", "delete"}}).error, Error::kNone);
-  Restart(4);
-  const CleanupPolicy policy = CatalogOf(observer()).FindTopic("jobs")->policy;
-  EXPECT_EQ(policy.lead, (LeadSettings{20'000, 20'000, 1}));
-  EXPECT_EQ(topics::ParseTopicConfig(topics::FormatTopicConfig(policy)).value(), policy);
-}
-
-TEST_F(UpgradeTest, PrefixPartitionerAndProtection_NeedLevelSevenBesideAnyOtherSetting) {
-  Renew({1, 2, 3, 4});
-  ASSERT_EQ(Upgrade({6, {}}).format_level, 6u);
+TEST_F(CleanupTest, EachSettingOutlastsAFoldAndARestart) {
   const topics::TopicConfig keys = {
       {"cleanup.policy", "compact"}, {"history.ms", "5"}, {"key.partitioner", "murmur2"}};
   topics::TopicConfig by_prefix = keys;
   by_prefix["key.partitioner"] = "prefix";
-  const topics::TopicConfig protect = {{"deletion.protection", "true"}};
   Spread(Creation("keys", keys));
-  EXPECT_EQ(Create(Creation("tenants", by_prefix)).error, Error::kLevelTooLow);
-  EXPECT_EQ(Create(Creation("plain", protect)).error, Error::kLevelTooLow);
-  EXPECT_EQ(Alter("keys", protect).error, Error::kLevelTooLow);
-  ASSERT_EQ(Upgrade().format_level, kFormatLevelMax);
   Spread(Creation("tenants", by_prefix));
-  EXPECT_EQ(Alter("tenants", protect).error, Error::kNone);
+  const topics::TopicConfig further = {{"deletion.protection", "true"},
+                                       {"max.compaction.lag.ms", "9000"},
+                                       {"lead.timeout.ms", "20000"},
+                                       {"lead.standbys", "1"}};
+  EXPECT_EQ(Alter("tenants", further).error, Error::kNone);
   EXPECT_EQ(Alter("tenants", keys).field, "config");
   EXPECT_EQ(Alter("keys", by_prefix).field, "config");
   Fold();
@@ -268,6 +148,8 @@ TEST_F(UpgradeTest, PrefixPartitionerAndProtection_NeedLevelSevenBesideAnyOtherS
   const CleanupPolicy policy = CatalogOf(observer()).FindTopic("tenants")->policy;
   EXPECT_EQ(policy.partitioner, KeyPartitioner::kPrefix);
   EXPECT_TRUE(policy.deletion_protection);
+  EXPECT_EQ(policy.compaction_lag_ms, 9000);
+  EXPECT_EQ(policy.lead, (LeadSettings{20'000, 20'000, 1}));
   EXPECT_EQ(topics::ParseTopicConfig(topics::FormatTopicConfig(policy)).value(), policy);
 }
 

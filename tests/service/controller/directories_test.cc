@@ -189,27 +189,6 @@ TEST_F(DirectoriesTest, ADirectoryThatCannotJoinGetsNoId) {
   EXPECT_EQ(AskForId(2).node, NodeId(5));
 }
 
-class DirectoriesAtLevelZeroTest : public DirectoriesTest {
- protected:
-  DirectoriesAtLevelZeroTest() : DirectoriesTest(0) {}
-};
-
-TEST_F(DirectoriesAtLevelZeroTest, NothingNewIsWrittenAndTheUpgradeRetires) {
-  EXPECT_THAT(AskForId(1).message, HasSubstr("only from format level 1 on"));
-  const Broker old = BrokerOf(4);
-  ReplaceDisk(4);
-  ASSERT_TRUE(AwaitRegistered());
-  EXPECT_FALSE(catalog().IsRetired(*catalog().FindDirectory(old.key.directory)));
-  level_ = kFormatLevelMax;
-  Restart();
-  ASSERT_TRUE(
-      cluster_.RunUntil([&] { return cluster_.Ask(ClusterUpgrade()).error == Error::kNone; }));
-  BrokerRegistration returned = RegistrationOf(cluster_, old);
-  returned.format_level = kFormatLevelMax;
-  EXPECT_THAT(Register(cluster_, returned).message,
-              HasSubstr("was replaced, and the node now has the directory " + kNew.ToString()));
-}
-
 // Founder 3 never registers.
 class AbsentFounderTest : public testing::Test {
  protected:

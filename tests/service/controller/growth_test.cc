@@ -160,12 +160,5 @@ TEST_F(Growth, ARestoreMayAssignReplicasToAnAbsentMinority) {
   EXPECT_EQ(cluster().Ask(wide).topic->partitions[0].assignment.at(3).id, NodeId(4));
 }
 
-TEST_F(Growth, OnlyPartitionsNeedLevelThree) {
-  Start(3, 0, [](ControllerConfig* config) { config->format_level_max = 2; });
-  id_ = Create(1, 1).topic;
-  EXPECT_EQ(Grow(2, {}).error, ControllerError::kLevelTooLow);
-  EXPECT_EQ(Grow({}, 3).error, ControllerError::kNone);
-}
-
 }  // namespace
 }  // namespace quorum::controller

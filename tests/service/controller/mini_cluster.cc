@@ -60,7 +60,7 @@ void MiniNode::Format(const std::optional<VoterSet>& initial_voters) {
   plan.identity.node = key_.id;
   plan.identity.directory = key_.directory;
   plan.initial_voters = initial_voters;
-  plan.founding_level = kFormatLevelMax;
+  plan.founding_level = cluster_.founding_level;
   const auto error = disk_.Format(plan);
   CHECK(!error.has_value()) << error->message;
 }
@@ -100,6 +100,7 @@ void MiniNode::Start() {
   shard_config.seed =
       static_cast<uint64_t>(key_.id.value()) * 1'000 + store.node.incarnation.value();
   shard_config.format_level = store.format_level;
+  shard_config.compresses_batches = cluster_.compresses;
   starts_ = store.starts;
   shard_ = std::make_unique<shard::Shard>(
       shard_config,
@@ -234,8 +235,8 @@ void MiniNode::Report(const ReplicaKey& to, const NodeReport& report, Duration) 
 void MiniNode::OnNode(const NodeView&) {}
 
 MiniCluster::MiniCluster(int voters, int observers,
-                         std::function<void(ControllerConfig*)> first_configure)
-    : configure(std::move(first_configure)) {
+                         std::function<void(ControllerConfig*)> first_configure, uint32_t level)
+    : founding_level(level), configure(std::move(first_configure)) {
   std::vector<Voter> initial;
   for (int id = 1; id <= voters; ++id) {
     initial.push_back(

@@ -134,13 +134,19 @@ class MiniCluster {
  public:
   // Nodes 1..voters found the cluster, the next `observers` join it.
   MiniCluster(int voters, int observers,
-              std::function<void(ControllerConfig*)> first_configure = nullptr);
+              std::function<void(ControllerConfig*)> first_configure = nullptr,
+              uint32_t level = kFormatLevelMax);
+
+  // What `format` writes into the directories of the founders.
+  const uint32_t founding_level;
 
   // Changes the settings of each process that starts.
   std::function<void(ControllerConfig*)> configure;
 
   // The setting of ControllerConfig for nodes that start from now on.
   size_t creations_asked_max = 1'000;
+  // The same for ShardConfig::compresses_batches.
+  bool compresses = false;
 
   // Starts a node that joins the cluster.
   MiniNode& Join(int id);

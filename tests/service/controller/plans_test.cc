@@ -98,14 +98,6 @@ TEST_F(PlansTest, AddAndRemove_ChangeOneVoterAlsoOfTheCatalog) {
   EXPECT_EQ(view->partitions.at(0).assignment, catalog().FindPlan(kMetadataPartition)->assignment);
 }
 
-TEST_F(PlansTest, LevelZero_RefusesAndWritesNothing) {
-  Start(1, 2, [](ControllerConfig* config) { config->format_level_max = 0; });
-  const PartitionId id = Create(1, 1);
-  EXPECT_EQ(Alter(Entry(id, {1, 2})).error, Error::kLevelTooLow);
-  EXPECT_EQ(Drain(2).error, Error::kLevelTooLow);
-  EXPECT_EQ(catalog().FindPlan(kMetadataPartition), nullptr) << "its voters are too few";
-}
-
 TEST_F(PlansTest, C197_PlanIsRepeatedReplacedAndCancelled) {
   Start(3, 2);
   const PartitionId id = CreateOn({1, 2, 3});

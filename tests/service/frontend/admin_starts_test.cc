@@ -81,15 +81,6 @@ TEST_F(AdminStartsTest, SettingsAndOriginsReachTheController) {
               testing::ElementsAre(std::nullopt, OffsetAndEpoch{Offset(500), Epoch(4)}));
 }
 
-TEST_F(AdminStartsTest, SettingsAreNotSentToAControllerThatWouldIgnoreThem) {
-  one_.catalog.format_level = 0;
-  v1::CreateTopicRequest request;
-  EXPECT_EQ(Ask(&Admin::CreateTopic, request), "");
-  (*request.mutable_config())["cleanup.policy"] = "compact";
-  EXPECT_EQ(Ask(&Admin::CreateTopic, request), "FORMAT_LEVEL_TOO_LOW");
-  EXPECT_EQ(two_.controller.creations.size(), 1u);
-}
-
 TEST_F(AdminStartsTest, ARemovedSettingReturnsToItsDefault) {
   v1::AlterTopicRequest request;
   request.set_topic_id(2);
@@ -103,9 +94,7 @@ TEST_F(AdminStartsTest, ARemovedSettingReturnsToItsDefault) {
   EXPECT_EQ(response.topic().config().at("cleanup.policy"), "none");
 }
 
-TEST_F(AdminStartsTest, AnUpgradeGoesToAControllerThatSupportsIt) {
-  one_.catalog.format_level = 0;
-  one_.catalog.nodes[1].format_level = 1;
+TEST_F(AdminStartsTest, AnUpgradeGoesToTheController) {
   two_.controller.result.format_level = 1;
   v1::UpgradeClusterRequest request;
   request.add_without_node_ids(3);
@@ -160,8 +149,7 @@ TEST_F(AdminStartsTest, ARefillGoesToTheNamedNodeAndEachVerdictHasItsStatus) {
       {RefillVerdict::kElectionDamaged, "REFILL_REFUSED"},
       {RefillVerdict::kNoPeer, "REFILL_REFUSED"},
       {RefillVerdict::kNoSource, "REFILL_REFUSED"},
-      {RefillVerdict::kEndUnknown, "REFILL_REFUSED"},
-      {RefillVerdict::kLevelTooLow, "FORMAT_LEVEL_TOO_LOW"}};
+      {RefillVerdict::kEndUnknown, "REFILL_REFUSED"}};
   size_t next = 0;
   two_.shards.on_call = [&](shard::ShardCall call) {
     EXPECT_EQ(std::get<shard::RefillCall>(call).partition, Orders(1));

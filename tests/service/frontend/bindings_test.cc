@@ -246,7 +246,7 @@ TEST_F(BindingsTest, RefusalsNameTheirReason) {
   one_.shards.confirms_catalog = true;
   Play(&two_, [](uint32_t, const auto&) {
     shard::BindingResult result;
-    result.error = raft::RaftError::kUnsupportedVersion;
+    result.error = raft::RaftError::kThrottled;
     return result;
   });
   const auto expect = [](const BindingAnswer& answer, v1::ErrorReason reason) {
@@ -254,7 +254,7 @@ TEST_F(BindingsTest, RefusalsNameTheirReason) {
     EXPECT_TRUE(HasReason(answer.error, reason)) << answer.error.message();
   };
   const Answers answers = Exchange({{0, ConditionalBind{}}, {3, ConditionalBind{}}});
-  expect(answers.at(0), v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW);
+  expect(answers.at(0), v1::ERROR_REASON_THROTTLED);
   expect(answers.at(3), v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION);
   expect(Exchange({{0, ConditionalBind{}}}, TopicId(Orders(0).topic.value() - 1)).at(0),
          v1::ERROR_REASON_TOPIC_REPLACED);

@@ -43,9 +43,8 @@ ShardConfig Compressing(ShardConfig config = ShardHarness::OneLane()) {
 
 class CompressingLeader : public ShardHarness {
  public:
-  explicit CompressingLeader(ShardConfig config = Compressing(), uint32_t level = kFormatLevelMax)
+  explicit CompressingLeader(ShardConfig config = Compressing())
       : ShardHarness(1, std::move(config)) {
-    Call(CatalogViewCall{level, kNever});
     Lead(Id(10), VotersOf(3));
   }
 
@@ -70,7 +69,6 @@ class CompressingLeader : public ShardHarness {
 TEST(CompressionTest, ALeaderCompressesOnlyLargeBatchesAndOnlyIfItIsTold) {
   EXPECT_TRUE(CompressingLeader().Compresses(Zeros(2'048)));
   EXPECT_FALSE(CompressingLeader().Compresses(Zeros(1'900)));
-  EXPECT_FALSE(CompressingLeader(Compressing(), 6).Compresses(Zeros(2'048)));
   EXPECT_FALSE(CompressingLeader(ShardHarness::OneLane()).Compresses(Zeros(2'048)));
 }
 
@@ -149,11 +147,10 @@ TEST(CompressionTest, ARoundTakesALimitedSizeOfAppendsAndAtLeastOne) {
   }
 }
 
-// Node 1 leads, and only it knows of level 7.
+// Node 1 leads.
 class CompressedLine {
  public:
   CompressedLine() {
-    CHECK(cluster.shard(1).Post(CatalogViewCall{kFormatLevelMax, kNever}));
     cluster.Birth(kId, 0);
     cluster.Advance(Ms(3'000));
   }
@@ -180,18 +177,6 @@ class CompressedLine {
   static constexpr PartitionId kId{TopicId(10), 0};
   ShardCluster cluster{ShardCluster::kNodes, Compressing()};
 };
-
-TEST(CompressionTest, AFollowerRaisesItsLevelWithItsFirstCompressedBatch) {
-  for (const bool planted : {false, true}) {
-    plants::SetPlant(planted ? Plant::kCompressedBatchKeepsLevel : Plant::kNone);
-    CompressedLine line;
-    line.Append(Zeros(5'000));
-    line.cluster.Advance(Ms(100));
-    line.cluster.Restart(3);
-    EXPECT_EQ(line.cluster.recovered(3).format_level == kLevelOfCompressedBatches, !planted);
-  }
-  plants::SetPlant(Plant::kNone);
-}
 
 TEST(CompressionTest, ARebuiltReplicaCompressesWhenItLeads) {
   CompressedLine line;

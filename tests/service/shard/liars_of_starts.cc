@@ -149,7 +149,7 @@ void Liars::CallAboutStart(PartitionId id) {
       if (Odds(50)) policy.retention_bytes = prng_.Below(200);
       if (Odds(50)) policy.retention_ms = std::max<int64_t>(Near(0), 0);
       shard_.Call(PolicyCall{id, policy});
-      return shard_.Call(CatalogViewCall{kLevelOfPoints, deadline});
+      return shard_.Call(CatalogViewCall{kFormatLevelMin, deadline});
     }
   }
 }

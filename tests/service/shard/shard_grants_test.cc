@@ -19,8 +19,6 @@ class ShardGrantsTest : public ShardProducersTest {
  protected:
   using Told = BindingReport::Outcome;
 
-  ShardGrantsTest() { shard_.Call(CatalogViewCall{kLevelOfLead}); }
-
   template <typename Call>
   Awaited<BindingResult> Send(Call call) {
     auto result = std::make_shared<std::optional<BindingResult>>();

@@ -81,7 +81,7 @@ ClusterNode::ClusterNode(int32_t node, const std::vector<int32_t>& voters,
   const auto channel = grpc::CreateChannel(address_, grpc::InsecureChannelCredentials());
   log_ = v1::LogService::NewStub(channel);
   admin_ = v1::AdminService::NewStub(channel);
-  CHECK(shard_->Post(shard::CatalogViewCall{kLevelOfPoints, kNever}));
+  CHECK(shard_->Post(shard::CatalogViewCall{kFormatLevelMin, kNever}));
   Birth(voters, policy, origin);
   Pump();
 }

@@ -20,11 +20,9 @@ constexpr char kLockKey[] = "lock/0";
 // Longer than a turn, and than the leader keeps a waiter.
 constexpr Duration kLongerThanAWait = std::chrono::seconds(3);
 
-// The seed's memory is too small for a table, or a recovery has lost the format level.
+// The seed's memory is too small for a table.
 bool RulesOutLocks(const grpc::Status& status) {
-  const google::rpc::Status error = transport::RpcStatusOf(status);
-  return transport::HasReason(error, v1::ERROR_REASON_QUOTA_EXCEEDED) ||
-         transport::HasReason(error, v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW);
+  return transport::HasReason(transport::RpcStatusOf(status), v1::ERROR_REASON_QUOTA_EXCEEDED);
 }
 
 }  // namespace

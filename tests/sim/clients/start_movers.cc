@@ -30,8 +30,7 @@ void StartMovers::Start() {
 
 void StartMovers::Tick() {
   const controller::Catalog& catalog = world_.catalog.catalog();
-  if (catalog.format_level() < kFormatLevelMax) Upgrade();
-  if (!catalog.Allows(Feature::kPoints)) return;
+  if (catalog.format_level() < kFormatLevelMin) return;
   for (const auto& [partition, plan] : catalog.partitions()) {
     if (world_.oracle.Committed(partition).origin().offset == Offset(0)) continue;
     const ImageId& image = world_.snapshots.Model(partition).now().adopted.image;
@@ -57,23 +56,6 @@ SimNode& StartMovers::ChooseNode(PartitionId partition) {
 
 MonoTime StartMovers::DrawDeadline(SimNode& node) {
   return node.clock().Now() + prng_.Between(Duration(1), world_.options.topics.deadline_max);
-}
-
-void StartMovers::Upgrade() {
-  SimNode& node = ChooseNode(kMetadataPartition);
-  if (!node.up() || calls_.size() > 0) return;
-  // From level 1 on, a node with the older program may be lost for good. The controller refuses to
-  // leave out a node that is alive.
-  std::vector<NodeId> without;
-  if (stopped_ && world_.catalog.catalog().Allows(Feature::kVoterChanges)) without.swap(blocking_);
-  node.controller()->ServeClient(
-      controller::ClusterUpgrade{std::nullopt, without, DrawDeadline(node)},
-      calls_.Expect<ControllerResult>(node, [this](const ControllerResult* result) {
-        if (result != nullptr) blocking_ = result->blocking_nodes;
-        if (result == nullptr || result->error != ControllerError::kNone) return;
-        if (result->format_level <= world_.catalog.AllowedLevel()) return;
-        world_.failure.Report("admin", "an upgrade is acknowledged, and is not committed");
-      }));
 }
 
 void StartMovers::Alter(const controller::Topic& topic) {

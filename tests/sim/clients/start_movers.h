@@ -54,7 +54,6 @@ class StartMovers {
   // Usually a node that believes to lead the partition.
   SimNode& ChooseNode(PartitionId partition);
   MonoTime DrawDeadline(SimNode& node);
-  void Upgrade();
   void Alter(const controller::Topic& topic);
   void Trim(PartitionId partition);
   // Binds the name that all uploaders share, which fences the earlier ones, and then uploads.
@@ -68,8 +67,6 @@ class StartMovers {
   Prng prng_;
   OpenCalls calls_;
   bool stopped_ = false;
-  // The nodes that have blocked the last upgrade.
-  std::vector<NodeId> blocking_;
   // The partitions whose restored records are being uploaded.
   std::set<PartitionId> restoring_;
 };

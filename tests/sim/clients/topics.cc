@@ -15,15 +15,7 @@ using controller::ControllerError;
 using controller::ControllerResult;
 using Kind = CleanupPolicy::Kind;
 
-namespace {
-
-// A recovery may have given up the format level. Before one, the bootstrap sets it in time.
-bool IsAllowed(Feature feature, const World& world) {
-  return world.catalog.catalog().Allows(feature) ||
-         !world.oracle.IsBeforeRecovery(kMetadataPartition, Epoch(1));
-}
-
-}  // namespace
+namespace {}  // namespace
 
 topics::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world, Prng& prng) {
   const SimOptions& options = world.options;
@@ -35,22 +27,17 @@ topics::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world
     if (prng.Chance(600'000)) policy.retention_ms = prng.Between(0, 15 * election_ms);
     if (prng.Chance(500'000)) policy.retention_bytes = prng.Below(6 * policy.segment_bytes);
   }
-  if (kind == Kind::kCompact && options.snapshots.compaction_lags &&
-      world.catalog.catalog().Allows(Feature::kCompactionLag) && prng.Chance(800'000)) {
+  if (kind == Kind::kCompact && options.snapshots.compaction_lags && prng.Chance(800'000)) {
     policy.compaction_lag_ms = prng.Between(2 * election_ms, 30 * election_ms);
     // Only time makes such a topic fold.
     if (prng.Chance(500'000)) policy.segment_bytes = CleanupPolicy().segment_bytes;
   }
-  const bool allows_history = options.snapshots.begins_old
-                                  ? world.catalog.catalog().Allows(Feature::kHistory)
-                                  : IsAllowed(Feature::kHistory, world);
-  if (kind == Kind::kCompact && options.snapshots.histories && allows_history &&
-      prng.Chance(800'000)) {
+  if (kind == Kind::kCompact && options.snapshots.histories && prng.Chance(800'000)) {
     policy.history_ms = prng.Between(election_ms, 20 * election_ms);
     if (prng.Chance(500'000))
       policy.history_bytes = prng.Below(6 * options.snapshots.segment_bytes);
   }
-  if (options.lead.members > 0 && IsAllowed(Feature::kLead, world)) {
+  if (options.lead.members > 0) {
     const lead::Settings& settings = options.lead.settings;
     constexpr std::chrono::milliseconds kMs(1);
     policy.lead = {static_cast<uint32_t>(settings.timeout / kMs),
@@ -228,7 +215,7 @@ void Topics::Send(uint64_t id, SimNode& node) {
   if (topic.short_lived) {
     creation.config = {
         {"cleanup.policy", "delete"}, {"retention.bytes", "0"}, {"segment.bytes", "1"}};
-  } else if (!world_.options.snapshots.begins_old || world_.catalog.catalog().format_level() > 0) {
+  } else {
     DrawCleanup(&creation);
   }
   creation.deadline = deadline;
@@ -242,10 +229,8 @@ void Topics::DrawCleanup(controller::TopicCreation* creation) {
   const Kind drawn = kKinds[prng_.Below(std::size(kKinds))];
   const KeyOptions& keys = world_.options.keys;
   creation->config = DrawTopicConfig(keys.users > 0 ? Kind::kCompact : drawn, world_, prng_);
-  if (keys.users > 0 && IsAllowed(Feature::kKeys, world_) &&
-      prng_.Chance(keys.leases ? 900'000 : 500'000)) {
-    const bool by_prefix = keys.by_prefix && IsAllowed(Feature::kPrefixPartitioner, world_);
-    creation->config["key.partitioner"] = by_prefix ? "prefix" : "murmur2";
+  if (keys.users > 0 && prng_.Chance(keys.leases ? 900'000 : 500'000)) {
+    creation->config["key.partitioner"] = keys.by_prefix ? "prefix" : "murmur2";
     if (keys.leases) creation->config["key.leases"] = "true";
   }
   if (!prng_.Chance(world_.options.snapshots.restore_ppm)) return;
@@ -303,7 +288,7 @@ bool Topics::Judge(Attempt& attempt, const ControllerResult& result) {
       CheckUnknownTopic(attempt);
       return attempt.goal == Goal::kIsGone;
     case ControllerError::kLevelTooLow:
-      if (attempt.sent_level > 0) {
+      if (attempt.sent_level >= kFormatLevelMin) {
         world_.failure.Report("admin", topics_[attempt.topic].name,
                               " is refused because of a format level that was over");
       }

@@ -123,6 +123,7 @@ std::optional<FatalError> MemoryDisk::Recover(const ExpectedIdentity& expected,
   NodeIdentity& node = found.store.node;
   node.incarnation = Incarnation(node.incarnation.value() + 1);
   BeginOwnStart(node.incarnation, ++last_nonce_, found.synced_number, &found.starts);
+  EncodeLowestLevel(&found.store.format_level, &recovered);
   EncodeIncarnation(node.incarnation, &recovered);
   EncodeOwnStarts(OwnStarts{found.starts.own, false}, &recovered);
   EncodeSyncedNumber(found.synced_number + 1, &recovered);

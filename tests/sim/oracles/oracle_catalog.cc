@@ -83,7 +83,7 @@ const PartitionFact& CatalogOracle::Fact(PartitionId partition) const {
 }
 
 uint32_t CatalogOracle::AllowedLevel() const {
-  return std::max(highest_level_, recovered_end_ > Offset(0) ? kLevelOfVoterChanges : 0);
+  return std::max(highest_level_, recovered_end_ > Offset(0) ? kFormatLevelMin : 0);
 }
 
 void CatalogOracle::OnFounded(const std::vector<ReplicaKey>& voters) {

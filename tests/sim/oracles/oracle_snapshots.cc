@@ -106,7 +106,6 @@ bool SnapshotOracle::HasHeld(PartitionId partition, const ImageId& image,
 void SnapshotOracle::OnSubmit(const ReplicaKey& key, const storage::WriteSet& set,
                               uint32_t committed_level) {
   uint32_t& stored = levels_[key];
-  const size_t before = writes_.size();
   bool compresses = false;
   for (const storage::Write& write : set.writes) {
     if (const auto* put = std::get_if<storage::PutFormatLevel>(&write)) stored = put->level;
@@ -114,8 +113,8 @@ void SnapshotOracle::OnSubmit(const ReplicaKey& key, const storage::WriteSet& se
     compresses = compresses || (append != nullptr && append->batch.is_compressed());
     if (NeedsPoints(write)) writes_.push_back(write);
   }
-  if (stored > committed_level || (writes_.size() > before && stored < kLevelOfPoints) ||
-      (compresses && stored < kLevelOfCompressedBatches)) {
+  if (stored < kFormatLevelMin || stored > std::max(kFormatLevelMin, committed_level) ||
+      (compresses && committed_level < kFormatLevelMin)) {
     failure_.Report("format level", ToText(key),
                     " writes what an older program cannot read; stored is level ", stored,
                     ", committed is ", committed_level);

@@ -67,8 +67,8 @@ shard::ShardConfig SimNode::MakeConfig(const storage::RecoveredStore& store) {
   config.key_writes_max = world_.options.key_writes_max;
   config.unsynced_bytes_max = world_.options.unsynced_bytes_max;
   // Some starts compress nothing, so that logs have both forms.
-  config.compresses_batches =
-      world_.options.compressed_bytes_min.has_value() && config.incarnation.value() % 5 != 4;
+  config.compresses_batches = !old_program_ && world_.options.compressed_bytes_min.has_value() &&
+                              config.incarnation.value() % 5 != 4;
   config.compressed_bytes_min = world_.options.compressed_bytes_min.value_or(0);
   config.gated_max = kGatedMax;
   config.fetched_unsynced_bytes_max = world_.options.fetched_unsynced_bytes_max();

@@ -62,7 +62,7 @@ class Images : public testing::Test {
     files_.SetOptions(kSmall);
     Restart();
     Store(BirthSet(kPartition));
-    Store(WriteSet{{PutFormatLevel{kLevelOfPoints}}});
+    Store(WriteSet{{PutFormatLevel{kFormatLevelMin}}});
     end_ = Offset(0);
   }
   std::vector<RecoveredImage> Restart(CrashOutcome outcome = {}) {

@@ -46,7 +46,7 @@ class RealImages : public testing::Test {
       records.Add(RecordFields{absl::StrCat(key), std::string(1000, 'v'), {}, std::nullopt});
     }
     const RecordBatch batch = RecordBatch::Seal(kPartition, Offset(0), Epoch(1), records.Finish(1));
-    WriteAndWait(store_.get(), WriteSet{{PutFormatLevel{kLevelOfPoints},
+    WriteAndWait(store_.get(), WriteSet{{PutFormatLevel{kFormatLevelMin},
                                          PutLeaderEpoch{kPartition, Epoch(1), Offset(0)},
                                          AppendBatch{kPartition, batch}}});
   }

@@ -20,22 +20,8 @@ namespace {
 // Each one costs a watch a tail, and a place in each token.
 constexpr size_t kPrefixPartitionsMax = 256;
 
-bool HasLevel(const ClientParts& parts, const AskedTopic& asked) {
-  return LevelAllows(parts.catalog.FormatLevel(), asked.feature);
-}
-
 std::optional<CallError> CheckKeyTopic(const KeyTopic& topic, const AskedTopic& asked) {
   const ClientParts& parts = topic.parts;
-  const char* service = asked.feature == Feature::kKeys ? "KeyService" : "HistoryService";
-  // The node that forwards a call has checked the level, with metadata that may be newer.
-  if (!HasLevel(parts, asked) && !topic.options.forwarded && parts.catalog.CaughtUp()) {
-    return CallError(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW,
-                     absl::StrCat(service, " needs format level ", LevelOf(asked.feature),
-                                  ", and the cluster has level ", parts.catalog.FormatLevel(),
-                                  "; start all nodes with this version, then "
-                                  "run: quorumctl cluster upgrade"));
-  }
-  if (!HasLevel(parts, asked) && !topic.options.forwarded) return CatalogNotRead();
   if (topic.view == nullptr) return UnknownTopic(parts, asked.name);
   if (auto error = CheckTopicId(topic.options, *topic.view, asked.id)) return error;
   if (asked.partition.value_or(0) >= topic.view->partitions.size()) {
@@ -45,7 +31,7 @@ std::optional<CallError> CheckKeyTopic(const KeyTopic& topic, const AskedTopic& 
   if (topic.view->policy.kind == CleanupPolicy::Kind::kCompact) return std::nullopt;
   return CallError(
       v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
-      absl::StrCat(service, " needs a topic with cleanup.policy=compact, and ", asked.name,
+      absl::StrCat(asked.service, " needs a topic with cleanup.policy=compact, and ", asked.name,
                    " has none: create one with 'quorumctl topic create "
                    "NAME --keys', or with --leases for TTLs and locks"));
 }
@@ -53,7 +39,7 @@ std::optional<CallError> CheckKeyTopic(const KeyTopic& topic, const AskedTopic& 
 // Whether newer metadata could change the result of the call.
 bool MayBeOutdated(const ClientParts& parts, const AskedTopic& asked) {
   const auto view = parts.catalog.FindTopic(asked.name);
-  return view == nullptr || !HasLevel(parts, asked) ||
+  return view == nullptr ||
          IsAheadOfCatalog(parts, asked.name, asked.partition.value_or(0), asked.id) ||
          (asked.needs_all && !asked.partition.has_value() && !view->policy.hashes_keys());
 }
@@ -117,9 +103,7 @@ void FindKeyTopic(ClientParts& parts, const CallOptions& options, const AskedTop
       found(topic);
     }
   };
-  const auto known = [&parts, asked] {
-    return parts.catalog.FindTopic(asked.name) != nullptr && HasLevel(parts, asked);
-  };
+  const auto known = [&parts, asked] { return parts.catalog.FindTopic(asked.name) != nullptr; };
   AwaitCatalog(parts, options, known, [&parts, options, asked, check] {
     if (options.cancelled() || !MayBeOutdated(parts, asked)) return check(options);
     AwaitCurrentCatalog(parts, options, check, CatalogWait::kBrief);

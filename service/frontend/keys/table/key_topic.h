@@ -32,8 +32,8 @@ struct AskedTopic {
   std::optional<uint32_t> partition;
   // The call covers all partitions, so it must not miss one that was added before it.
   bool needs_all = false;
-  // kKeys or kHistory.
-  Feature feature = Feature::kKeys;
+  // For errors.
+  const char* service = "KeyService";
 };
 
 template <typename Request>

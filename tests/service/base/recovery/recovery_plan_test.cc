@@ -98,10 +98,10 @@ TEST(RecoveryPlan, C211_BadInput_IsRefused) {
   ExpectRefusal(Plan({edited}, {2, 3}).status(), "a lower epoch than its log");
 }
 
-TEST(RecoveryPlan, LevelZero_OnlyWithTheCatalog) {
+TEST(RecoveryPlan, AnInspectionOfLevelZeroIsEnough) {
   Inspection old = Node(1, End(1, 9), {1, 2, 3});
   old.format_level = 0;
-  ExpectRefusal(Plan({old}, {2, 3}).status(), "format level 1");
+  EXPECT_EQ(Planned({old}, {2, 3}).base, Key(1));
   old.replicas.front().partition = kMetadataPartition;
   EXPECT_EQ(Planned({old}, {2, 3}).base, Key(1));
 }

@@ -227,28 +227,6 @@ TEST(HistoryTest, AWriterCannotHideARecordByItsTimestamp) {
   });
 }
 
-TEST(HistoryTest, ATopicOfKeysNeedsTheLevelOfItsHistory) {
-  ExpectOnlyPlantFails(Plant::kKeysHideLevelOfHistory, [] {
-    SimOptions options = CalmKeyOptions();
-    options.snapshots.begins_old = true;
-    options.snapshots.old_level = kLevelOfKeys;
-    KeyCluster cluster(options);
-    int refused = 0;
-    for (const char* name : {"history.ms", "history.bytes"}) {
-      controller::TopicCreation creation{name, 1, 3};
-      creation.config = topics::KeyTopicConfig();
-      creation.config[name] = "5";
-      cluster.node(cluster.LeaderOf(kMetadataPartition))
-          .controller()
-          ->ServeClient(creation, [&refused](const controller::ControllerResult& result) {
-            if (result.error == controller::ControllerError::kLevelTooLow) ++refused;
-          });
-    }
-    cluster.RunFor(seconds(5));
-    return refused == 2;
-  });
-}
-
 TEST(TableSizeTest, ASampleFollowsPutsAndDeletions) {
   transport::TableSize exact;
   transport::TableSize sampled(/*keys_max=*/2'000);

@@ -140,7 +140,6 @@ class KeyThreadsTest : public testing::Test, private shard::ShardDirectory, priv
     policy.partitioner = KeyPartitioner::kMurmur2;
     policy.leases_keys = true;
     catalog_.Add(2, "live", 2, {1}, policy);
-    catalog_.format_level = 5;
     parts_.limits.lease_ttl_min = parts_.limits.lease_grace_max = milliseconds(1);
     parts_.limits.lease_sweep = milliseconds(4);
     parts_.limits.key_page_entries_max = 10;

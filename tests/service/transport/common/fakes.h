@@ -114,7 +114,7 @@ class FakeCatalog : public controller::CatalogView {
 
   access::CurrentTable access;
   std::vector<controller::NodeView> nodes;
-  std::atomic<uint32_t> format_level{1};
+  std::atomic<uint32_t> format_level{7};
   // The name of a topic that ReadSlowly does not hide.
   std::string known;
   mutable std::atomic<int64_t> position{0};
