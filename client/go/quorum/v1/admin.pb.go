@@ -656,8 +656,8 @@ type TopicDescription struct {
 	// The replication factor that CreateTopic or AlterTopic has set, if reassignments have made
 	// `replica_count` differ from it. Otherwise 0.
 	ConfiguredReplicaCount uint32 `protobuf:"varint,9,opt,name=configured_replica_count,json=configuredReplicaCount,proto3" json:"configured_replica_count,omitempty"`
-	// For a restored topic: the `backup_digest` that it was created with. Empty if that was below
-	// format level 4.
+	// For a restored topic: the `backup_digest` that it was created with. Empty if a release before
+	// 0.4.0 has restored it.
 	BackupDigest  []byte `protobuf:"bytes,10,opt,name=backup_digest,json=backupDigest,proto3" json:"backup_digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -772,7 +772,8 @@ type CreateTopicRequest struct {
 	Partitions *uint32 `protobuf:"varint,2,opt,name=partitions,proto3,oneof" json:"partitions,omitempty"`
 	// The number of replicas of each partition. Range [1, number of live nodes]. Absent: 3, or the
 	// number of nodes if there are fewer than 3. If only two nodes are live, a node that is down gets
-	// the third replica when it is back. If only one is live, the topic has one replica.
+	// the third replica when it is back. If only one is live, the topic has one replica. Without the
+	// field, the call waits until the cluster's first nodes (`format --found-with`) have started.
 	Replicas *uint32 `protobuf:"varint,3,opt,name=replicas,proto3,oneof" json:"replicas,omitempty"`
 	// The longest time to wait for the commit. Absent: the server's limit, 30 s.
 	Timeout *durationpb.Duration `protobuf:"bytes,4,opt,name=timeout,proto3" json:"timeout,omitempty"`
@@ -787,19 +788,18 @@ type CreateTopicRequest struct {
 	ClusterId string `protobuf:"bytes,7,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// The settings: `cleanup.policy` (`none`, `delete`, `compact` or `snapshot`), `retention.ms` and
 	// `retention.bytes` (only with `delete`; -1 means no limit) and `segment.bytes`. Numbers are
-	// decimal. By default the log is kept whole. This field and the next two need format level 1. A
-	// node whose program is older ignores them; the topic in its answer then has no `config`.
-	// With `compact` and format level 2, `max.compaction.lag.ms` is the time within which a deleted
-	// or overwritten value leaves the disks; -1 means no deadline. With format level 2,
-	// `lead.timeout.ms`, `lead.grace.ms` and `lead.standbys` apply to the groups of Lead.
-	// With `compact` and format level 5, `key.partitioner=murmur2` refuses a key outside of the
-	// partition of its hash, and `key.leases=true` allows TTLs (key.proto). Neither can change later.
-	// With `compact` and format level 6, `history.ms` and `history.bytes` keep the newest records
-	// uncompacted (history.proto).
-	// With format level 7, `key.partitioner=prefix` hashes only a key's first component: the key up to,
-	// but without, the first `/` after its first byte, or else the whole key. Also with format level 7,
-	// `deletion.protection=true` makes DeleteTopic and `replace_topic_id` fail with DELETION_PROTECTED.
-	// It stops no trim, retention or deletion of keys.
+	// decimal. By default the log is kept whole. With `compact`, `max.compaction.lag.ms` is the time
+	// within which a deleted or overwritten value leaves the disks; -1 means no deadline.
+	// `lead.timeout.ms`, `lead.grace.ms` and `lead.standbys` apply to the groups of Lead. Unless it
+	// is named, the grace equals the timeout, and follows it. A topic that shows no grace has 300 ms.
+	// With `compact`, `key.partitioner=murmur2` refuses a key outside of the partition of its hash,
+	// and `key.leases=true` allows TTLs (key.proto). Neither can change later. With `compact`,
+	// `history.ms` and `history.bytes` keep the newest records uncompacted (history.proto). Unless it
+	// is named, a history gets 256 MiB, except with leases. A topic that shows no `history.bytes` has
+	// 32 MiB. `key.partitioner=prefix` hashes only a key's first component: the key up to, but
+	// without, the first `/` after its first byte, or else the whole key. `deletion.protection=true`
+	// makes DeleteTopic and `replace_topic_id` fail with DELETION_PROTECTED. It stops no trim,
+	// retention or deletion of keys.
 	Config map[string]string `protobuf:"bytes,8,rep,name=config,proto3" json:"config,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// For a restore: at most one origin per partition. A partition with an origin refuses appends
 	// with RESTORING until its records are uploaded. A partition without one begins empty.
@@ -809,12 +809,11 @@ type CreateTopicRequest struct {
 	// UNKNOWN_TOPIC_OR_PARTITION if it has none.
 	ReplaceTopicId *uint64 `protobuf:"varint,10,opt,name=replace_topic_id,json=replaceTopicId,proto3,oneof" json:"replace_topic_id,omitempty"`
 	// For a restore: all leaders of the partitions with an origin get a higher epoch than this, so
-	// that their fencing tokens exceed those of an earlier topic. Range [0, 2^61]. Any value but 0
-	// needs format level 3. A node whose program is older ignores the field. From format level 4, it
-	// also holds for the topic's other partitions, and for those that are added later.
+	// that their fencing tokens exceed those of an earlier topic. Range [0, 2^61]. It also holds for
+	// the topic's other partitions, and for those that are added later.
 	AfterEpoch int64 `protobuf:"varint,11,opt,name=after_epoch,json=afterEpoch,proto3" json:"after_epoch,omitempty"`
 	// For a restore: at most 32 bytes that identify the backup, so that a repeated restore knows its
-	// topic. Below format level 4 they are not stored.
+	// topic. A restored topic gets exactly the settings that its backup shows.
 	BackupDigest []byte `protobuf:"bytes,12,opt,name=backup_digest,json=backupDigest,proto3" json:"backup_digest,omitempty"`
 	// True: nodes that are down get the `replicas` for which live nodes are lacking, if the live ones
 	// are a majority. A node whose program is older ignores the field.
@@ -1157,9 +1156,9 @@ type AlterTopicRequest struct {
 	// INCONSISTENT_CLUSTER_ID. Empty: not checked.
 	ClusterId string `protobuf:"bytes,8,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// The new partition count, from the current count to 10,000. The added partitions are empty, and
-	// no record moves. So hashed keys change their partition and lose their order; the server
-	// refuses that only for a topic with `key.partitioner`. Needs format level 3. A topic that
-	// predates a recovery of the metadata log cannot grow.
+	// no record moves. So hashed keys change their partition and lose their order; the server refuses
+	// that only for a topic with `key.partitioner`. A topic that predates a recovery of the metadata
+	// log cannot grow.
 	Partitions *uint32 `protobuf:"varint,9,opt,name=partitions,proto3,oneof" json:"partitions,omitempty"`
 	// The new replication factor, from the current one to 15. Each smaller assignment is extended,
 	// and keeps its preferred leader. The new replicas catch up after the response.
@@ -1644,8 +1643,7 @@ type DescribeTopicResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The topic with its partitions.
 	Topic *TopicDescription `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// The topic's keys on the node that answers. Absent without `with_keys`, and from nodes older
-	// than 0.6.0.
+	// The topic's keys on the node that answers. Absent without `with_keys`.
 	Keys          *TopicKeyUsage `protobuf:"bytes,2,opt,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2651,7 +2649,7 @@ type DrainNodeRequest struct {
 	// together with `reduce`.
 	Cancel bool `protobuf:"varint,3,opt,name=cancel,proto3" json:"cancel,omitempty"`
 	// True: also mark all nodes with higher ids, in the same change, so that no replica moves to a
-	// node that leaves too. Not together with `cancel`. A controller older than 0.7.0 ignores it.
+	// node that leaves too. Not together with `cancel`.
 	WithHigherNodes bool `protobuf:"varint,8,opt,name=with_higher_nodes,json=withHigherNodes,proto3" json:"with_higher_nodes,omitempty"`
 	// The longest time to wait for the commit. Absent: the server's limit, 30 s.
 	Timeout *durationpb.Duration `protobuf:"bytes,4,opt,name=timeout,proto3" json:"timeout,omitempty"`
@@ -3152,16 +3150,14 @@ type DescribeClusterResponse struct {
 	TopicCount *uint32 `protobuf:"varint,7,opt,name=topic_count,json=topicCount,proto3,oneof" json:"topic_count,omitempty"`
 	// The number of partitions of these topics.
 	PartitionCount *uint32 `protobuf:"varint,8,opt,name=partition_count,json=partitionCount,proto3,oneof" json:"partition_count,omitempty"`
-	// The committed format level, which says what the nodes may write (UpgradeCluster). Absent in the
-	// answer of a program that knows only level 0.
+	// The committed format level, which says what the nodes may write (UpgradeCluster).
 	FormatLevel *uint32 `protobuf:"varint,9,opt,name=format_level,json=formatLevel,proto3,oneof" json:"format_level,omitempty"`
 	// The number of partitions whose voters are not yet those of their assignment, according to the
 	// metadata log.
 	MovingPartitionCount *uint32 `protobuf:"varint,10,opt,name=moving_partition_count,json=movingPartitionCount,proto3,oneof" json:"moving_partition_count,omitempty"`
 	// A random number that the cluster has drawn when it was bootstrapped. A cluster that is
 	// bootstrapped again under the same id has another one. Topic ids begin with its digits. Absent
-	// if the cluster was bootstrapped below format level 2, or if the node has not read the metadata
-	// log yet.
+	// if the cluster was bootstrapped by 0.1.0, or if the node has not read the metadata log yet.
 	FoundingNumber *uint32 `protobuf:"varint,15,opt,name=founding_number,json=foundingNumber,proto3,oneof" json:"founding_number,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -4389,7 +4385,7 @@ type DescribeCallerResponse struct {
 	// The start of that certificate's validity.
 	CertificateStartTime *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=certificate_start_time,json=certificateStartTime,proto3" json:"certificate_start_time,omitempty"`
 	// The earliest expiry among those that are due for renewal, which is in the last fifth of their
-	// lifetime. Absent if none is due, and from nodes older than 0.3.0.
+	// lifetime. Absent if none is due.
 	DueCertificateExpireTime *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=due_certificate_expire_time,json=dueCertificateExpireTime,proto3" json:"due_certificate_expire_time,omitempty"`
 	unknownFields            protoimpl.UnknownFields
 	sizeCache                protoimpl.SizeCache
@@ -4511,7 +4507,7 @@ type DescribeNodeRequest struct {
 	// True: the answer also has `details`, which may take a megabyte.
 	WithDetails bool `protobuf:"varint,2,opt,name=with_details,json=withDetails,proto3" json:"with_details,omitempty"`
 	// True: the node first sends a large message to the peers that it reaches, on new connections,
-	// and reports `large_probe`. That takes up to 3 s. Nodes older than 0.6.0 ignore this field.
+	// and reports `large_probe`. That takes up to 3 s.
 	WithLargeProbes bool `protobuf:"varint,3,opt,name=with_large_probes,json=withLargeProbes,proto3" json:"with_large_probes,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -4689,10 +4685,9 @@ type DescribeNodeResponse struct {
 	// the certificate or the key at fault, and never a secret. The list holds only a few.
 	RefusedCredentials []string `protobuf:"bytes,25,rep,name=refused_credentials,json=refusedCredentials,proto3" json:"refused_credentials,omitempty"`
 	// The voters that have proven that its data directory has forgotten writes, in rising order. The
-	// node does not vote until each of them accepts it, or until `quorumd recover unfence`. Empty
-	// from nodes older than 0.3.0.
+	// node does not vote until each of them accepts it, or until `quorumd recover unfence`.
 	RefusedBy []*ReplicaKey `protobuf:"bytes,26,rep,name=refused_by,json=refusedBy,proto3" json:"refused_by,omitempty"`
-	// Its tables of keys (key.proto). Absent from nodes older than 0.5.0.
+	// Its tables of keys (key.proto).
 	KeyTables *DescribeNodeResponse_KeyTables `protobuf:"bytes,27,opt,name=key_tables,json=keyTables,proto3" json:"key_tables,omitempty"`
 	// The files that are gone from the data directory although the node's next start needs them.
 	// While there are any, the node acknowledges no records, and may hold their last copy.
@@ -4700,8 +4695,7 @@ type DescribeNodeResponse struct {
 	// Up to 100 partitions that the node leads, as TOPIC:INDEX, in which each new producer id evicts
 	// the oldest one.
 	FullProducerTables []string `protobuf:"bytes,29,rep,name=full_producer_tables,json=fullProducerTables,proto3" json:"full_producer_tables,omitempty"`
-	// Up to 1,000 replicas whose snapshot is missing or corrupt. Each asks its peers for a copy. Empty
-	// from nodes older than 0.8.0.
+	// Up to 1,000 replicas whose snapshot is missing or corrupt. Each asks its peers for a copy.
 	LostSnapshots []*DescribeNodeResponse_LostSnapshot `protobuf:"bytes,30,rep,name=lost_snapshots,json=lostSnapshots,proto3" json:"lost_snapshots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5304,7 +5298,7 @@ type TrimTopicResponse_Partition struct {
 	Partition *uint32 `protobuf:"varint,1,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
 	// Set when the records may still exist: INVALID_REQUEST, UNKNOWN_TOPIC_OR_PARTITION,
 	// INTERNAL_TOPIC, TOPIC_REPLACED, WRONG_CLEANUP_POLICY, OFFSET_OUT_OF_RANGE, RESTORING,
-	// FORMAT_LEVEL_TOO_LOW, NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED, REQUEST_TIMED_OUT.
+	// NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED, REQUEST_TIMED_OUT.
 	Error *status.Status `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	// The first offset that readers can get now: at least `before_offset`. Absent with an error.
 	EarliestOffset *int64 `protobuf:"varint,3,opt,name=earliest_offset,json=earliestOffset,proto3,oneof" json:"earliest_offset,omitempty"`
@@ -5705,8 +5699,7 @@ type DescribeQuorumResponse_Partition struct {
 	// The number of committed offsets above the end of `image`, which a new reader gets from the
 	// log. Absent without `image` or `high_watermark`.
 	ImageDistance *int64 `protobuf:"varint,19,opt,name=image_distance,json=imageDistance,proto3,oneof" json:"image_distance,omitempty"`
-	// The bytes of the log above `log_start_offset`, on one replica and without `image`. Nodes
-	// older than 0.3.0 omit it for a log that never had a cleanup policy.
+	// The bytes of the log above `log_start_offset`, on one replica and without `image`.
 	LogBytes *int64 `protobuf:"varint,20,opt,name=log_bytes,json=logBytes,proto3,oneof" json:"log_bytes,omitempty"`
 	// Why the start of the log cannot move, for people. Empty when nothing is wrong.
 	Alarm string `protobuf:"bytes,21,opt,name=alarm,proto3" json:"alarm,omitempty"`
@@ -5724,16 +5717,14 @@ type DescribeQuorumResponse_Partition struct {
 	MoveReason string `protobuf:"bytes,26,opt,name=move_reason,json=moveReason,proto3" json:"move_reason,omitempty"`
 	// The time of the log, in milliseconds since the Unix epoch: the latest time that a leader has
 	// given a batch. It never falls, so no later record gets an earlier time from its leader.
-	// Absent from nodes older than 0.3.0.
 	LogTimeMs *int64 `protobuf:"varint,27,opt,name=log_time_ms,json=logTimeMs,proto3,oneof" json:"log_time_ms,omitempty"`
-	// True if `log_bytes` is an estimate, because part of the log was written before format level 3
-	// and its size was not stored.
+	// True if `log_bytes` is an estimate, because part of the log was written by a release before
+	// 0.3.0, which stored no size.
 	LogBytesEstimated bool `protobuf:"varint,28,opt,name=log_bytes_estimated,json=logBytesEstimated,proto3" json:"log_bytes_estimated,omitempty"`
-	// True if the topic has `cleanup.policy=compact`. Nodes older than 0.5.0 omit it.
+	// True if the topic has `cleanup.policy=compact`.
 	Compacted bool `protobuf:"varint,29,opt,name=compacted,proto3" json:"compacted,omitempty"`
 	// The part of `log_bytes` that retention deletes first, and only as a whole. It far exceeds
-	// `segment.bytes` if a node older than 0.8.0 has written the log without a cleanup policy. Such
-	// nodes omit the field.
+	// `segment.bytes` if a release before 0.8.0 has written the log without a cleanup policy.
 	OldestSegmentBytes *int64 `protobuf:"varint,30,opt,name=oldest_segment_bytes,json=oldestSegmentBytes,proto3,oneof" json:"oldest_segment_bytes,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -6784,7 +6775,7 @@ type DescribeClusterResponse_Node struct {
 	Live *bool `protobuf:"varint,5,opt,name=live,proto3,oneof" json:"live,omitempty"`
 	// The version of its software.
 	SoftwareVersion string `protobuf:"bytes,6,opt,name=software_version,json=softwareVersion,proto3" json:"software_version,omitempty"`
-	// The highest format level that its software supports. Absent like `format_level`.
+	// The highest format level that its software supports.
 	FormatLevelMax *uint32 `protobuf:"varint,7,opt,name=format_level_max,json=formatLevelMax,proto3,oneof" json:"format_level_max,omitempty"`
 	// Its failure domain (`quorumd --rack`); empty if it has none.
 	Rack string `protobuf:"bytes,8,opt,name=rack,proto3" json:"rack,omitempty"`
@@ -7000,7 +6991,6 @@ type DescribeNodeResponse_KeyTables struct {
 	// The partitions whose table did not fit within the last minute.
 	TooLargeCount uint32 `protobuf:"varint,3,opt,name=too_large_count,json=tooLargeCount,proto3" json:"too_large_count,omitempty"`
 	// The topics with a table or a watcher here, those nearest to a limit first. At most 1000.
-	// Empty from nodes older than 0.6.0.
 	Topics        []*TopicKeyUsage `protobuf:"bytes,4,rep,name=topics,proto3" json:"topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7091,10 +7081,10 @@ type DescribeNodeResponse_Disk struct {
 	// their snapshots of which over a quarter may be overwritten or deleted.
 	UncompactedBytes *uint64 `protobuf:"varint,10,opt,name=uncompacted_bytes,json=uncompactedBytes,proto3,oneof" json:"uncompacted_bytes,omitempty"`
 	// The part of `low_water_bytes` that is kept for a compaction: the size of the node's largest
-	// compacted partition. Absent from nodes older than 0.5.0.
+	// compacted partition.
 	CompactionReserveBytes *uint64 `protobuf:"varint,11,opt,name=compaction_reserve_bytes,json=compactionReserveBytes,proto3,oneof" json:"compaction_reserve_bytes,omitempty"`
 	// What `live_bytes` would be without compression, and so about what a restore of the node's
-	// replicas needs. Absent from nodes older than 0.9.0.
+	// replicas needs.
 	PlainBytes    *uint64 `protobuf:"varint,12,opt,name=plain_bytes,json=plainBytes,proto3,oneof" json:"plain_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7221,7 +7211,7 @@ type DescribeNodeResponse_Peer struct {
 	NodeId int32 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// True if it has answered the last probe, on the connection that carries votes.
 	Reached *bool `protobuf:"varint,2,opt,name=reached,proto3,oneof" json:"reached,omitempty"`
-	// How many of its latest answers `late_answer_count` covers. Zero from nodes older than 0.3.0.
+	// How many of its latest answers `late_answer_count` covers.
 	RecentAnswerCount uint32 `protobuf:"varint,3,opt,name=recent_answer_count,json=recentAnswerCount,proto3" json:"recent_answer_count,omitempty"`
 	// Those of them that took at least 200 ms longer than the fastest one. TCP waits that long
 	// before it retransmits a lost packet.
@@ -7304,7 +7294,7 @@ type DescribeNodeResponse_Certificate struct {
 	File string `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
 	// The earliest expiry among the certificates in it that the node depends on.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
-	// The start of that certificate's validity. Absent from nodes older than 0.3.0.
+	// The start of that certificate's validity.
 	StartTime     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -127,8 +127,8 @@ type AdminServiceClient interface {
 	// Makes a quarantined replica give up its log and load that of its leader, even if no majority of
 	// the voters holds the log meanwhile. The answer comes when the replica has given up its log;
 	// DescribeQuorum shows the progress. Without a leader, a voter must show a log that reaches the
-	// end of this one. Errors: UNKNOWN_TOPIC_OR_PARTITION, REFILL_REFUSED,
-	// FORMAT_LEVEL_TOO_LOW, LEADER_NOT_AVAILABLE (the node cannot be reached).
+	// end of this one. Errors: UNKNOWN_TOPIC_OR_PARTITION, REFILL_REFUSED, LEADER_NOT_AVAILABLE (the
+	// node cannot be reached).
 	RefillReplica(ctx context.Context, in *RefillReplicaRequest, opts ...grpc.CallOption) (*RefillReplicaResponse, error)
 	// Gives out a block of producer ids that were never given out before. Nodes ask for such blocks
 	// and give the ids to clients one by one (LogService.InitProducer), so clients do not need this
@@ -151,8 +151,7 @@ type AdminServiceClient interface {
 	DescribeNode(ctx context.Context, in *DescribeNodeRequest, opts ...grpc.CallOption) (*DescribeNodeResponse, error)
 	// Announces that the node that receives the call is about to stop, as `quorumctl node
 	// prepare-stop` does. The node only publishes the notice, for 20 s. The call is never forwarded,
-	// and is answered without a leader. It needs OPERATE. Nodes older than 0.3.0 answer
-	// UNIMPLEMENTED.
+	// and is answered without a leader. It needs OPERATE.
 	SetStopNotice(ctx context.Context, in *SetStopNoticeRequest, opts ...grpc.CallOption) (*SetStopNoticeResponse, error)
 }
 
@@ -464,8 +463,8 @@ type AdminServiceServer interface {
 	// Makes a quarantined replica give up its log and load that of its leader, even if no majority of
 	// the voters holds the log meanwhile. The answer comes when the replica has given up its log;
 	// DescribeQuorum shows the progress. Without a leader, a voter must show a log that reaches the
-	// end of this one. Errors: UNKNOWN_TOPIC_OR_PARTITION, REFILL_REFUSED,
-	// FORMAT_LEVEL_TOO_LOW, LEADER_NOT_AVAILABLE (the node cannot be reached).
+	// end of this one. Errors: UNKNOWN_TOPIC_OR_PARTITION, REFILL_REFUSED, LEADER_NOT_AVAILABLE (the
+	// node cannot be reached).
 	RefillReplica(context.Context, *RefillReplicaRequest) (*RefillReplicaResponse, error)
 	// Gives out a block of producer ids that were never given out before. Nodes ask for such blocks
 	// and give the ids to clients one by one (LogService.InitProducer), so clients do not need this
@@ -488,8 +487,7 @@ type AdminServiceServer interface {
 	DescribeNode(context.Context, *DescribeNodeRequest) (*DescribeNodeResponse, error)
 	// Announces that the node that receives the call is about to stop, as `quorumctl node
 	// prepare-stop` does. The node only publishes the notice, for 20 s. The call is never forwarded,
-	// and is answered without a leader. It needs OPERATE. Nodes older than 0.3.0 answer
-	// UNIMPLEMENTED.
+	// and is answered without a leader. It needs OPERATE.
 	SetStopNotice(context.Context, *SetStopNoticeRequest) (*SetStopNoticeResponse, error)
 	mustEmbedUnimplementedAdminServiceServer()
 }

@@ -39,9 +39,8 @@ type CommitServiceClient interface {
 	// outcome unknown, because its `outcome` describes only the last attempt. Stop at COMMIT_UNKNOWN
 	// with `final` = "true". A TTL counts from the sending of the first attempt.
 	//
-	// A node older than 0.6.0 answers UNIMPLEMENTED, and so does one that has forwarded the call to
-	// such a leader and written nothing. Send a plain Txn instead only if every attempt was refused.
-	// So no retry policy of gRPC may cover this method.
+	// A proxy that lacks the method answers UNIMPLEMENTED. Send a plain Txn instead only if every
+	// attempt was refused. So no retry policy of gRPC may cover this method.
 	Commit(ctx context.Context, in *CommitRequest, opts ...grpc.CallOption) (*CommitResponse, error)
 }
 
@@ -78,9 +77,8 @@ type CommitServiceServer interface {
 	// outcome unknown, because its `outcome` describes only the last attempt. Stop at COMMIT_UNKNOWN
 	// with `final` = "true". A TTL counts from the sending of the first attempt.
 	//
-	// A node older than 0.6.0 answers UNIMPLEMENTED, and so does one that has forwarded the call to
-	// such a leader and written nothing. Send a plain Txn instead only if every attempt was refused.
-	// So no retry policy of gRPC may cover this method.
+	// A proxy that lacks the method answers UNIMPLEMENTED. Send a plain Txn instead only if every
+	// attempt was refused. So no retry policy of gRPC may cover this method.
 	Commit(context.Context, *CommitRequest) (*CommitResponse, error)
 	mustEmbedUnimplementedCommitServiceServer()
 }

@@ -241,7 +241,7 @@ const (
 	ErrorReason_ERROR_REASON_RECORD_TOO_LARGE ErrorReason = 8
 	// RESOURCE_EXHAUSTED: a queue or buffer of the server is full, or the caller is over its quota.
 	// Retry after the wait in RetryInfo. Metadata: cause (the name of the limit, as in
-	// docs/operations/sizing.md, "Which limit refuses a call"; absent from nodes older than 0.9.0).
+	// docs/operations/sizing.md, "Which limit refuses a call").
 	ErrorReason_ERROR_REASON_THROTTLED ErrorReason = 9
 	// RESOURCE_EXHAUSTED: the disks of a majority of the partition's voters are nearly full. Retry
 	// after the wait in RetryInfo, and tell an operator. Appends succeed again once the disks have
@@ -323,8 +323,8 @@ const (
 	// FAILED_PRECONDITION: a restore has created the partition, and its records have not arrived
 	// yet. Wait for the restore, or run it again if it was interrupted.
 	ErrorReason_ERROR_REASON_RESTORING ErrorReason = 30
-	// FAILED_PRECONDITION: the call needs a higher format level than the cluster has committed, or
-	// than one of its nodes supports. Update all nodes, and run `quorumctl cluster upgrade`.
+	// FAILED_PRECONDITION: a node runs a version that lacks the format level which the change needs.
+	// Update the nodes that the message names, and retry.
 	ErrorReason_ERROR_REASON_FORMAT_LEVEL_TOO_LOW ErrorReason = 31
 	// FAILED_PRECONDITION: the topic's `cleanup.policy` does not allow the call, or the partition
 	// awaits no restore. Check DescribeTopic.
@@ -365,9 +365,9 @@ const (
 	// "refused", cause.
 	//
 	// `cause` is "unknown_signing_key" if no key of the node verifies the caller's JWT. It is absent
-	// otherwise, and from nodes older than 0.3.0. An issuer may sign with a new key before the nodes
-	// have it. So a tail, table, watch or member that has worked before keeps retrying after this
-	// cause, with its usual back-off and a token that is read again. Other calls fail.
+	// otherwise. An issuer may sign with a new key before the nodes have it. So a tail, table, watch
+	// or member that has worked before keeps retrying after this cause, with its usual back-off and a
+	// token that is read again. Other calls fail.
 	ErrorReason_ERROR_REASON_UNAUTHENTICATED ErrorReason = 42
 	// PERMISSION_DENIED: no grant allows the call. Any call may fail so, and the answer is the same
 	// whether the topic exists or not. Ask for that ACL entry. Metadata: outcome = "refused",
@@ -405,8 +405,7 @@ const (
 	// written. Read the key, and decide again; the holder of a lock must stop. Metadata: condition
 	// (its index in a Txn), version (absent if the key has no value). If the key has one, the details
 	// also have its KeyEntry, without a key or a value above 1 KiB. For a Txn with several
-	// conditions, false_conditions has the indexes of all false ones, such as "0,3". Nodes older than
-	// 0.7.0 omit it.
+	// conditions, false_conditions has the indexes of all false ones, such as "0,3".
 	ErrorReason_ERROR_REASON_CONDITION_FAILED ErrorReason = 51
 	// OUT_OF_RANGE: History cannot return all writes that the request asks for, because a compaction
 	// has removed some, perhaps between two pages. Start again with a time from `complete_since` on,

@@ -29,7 +29,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // The writes that a topic with `cleanup.policy=compact` has not compacted yet. The settings
-// `history.ms` and `history.bytes` say how far back they reach. The service needs format level 6.
+// `history.ms` and `history.bytes` say how far back they reach.
 type HistoryServiceClient interface {
 	// Returns one page of the writes of a key or a prefix, deletions included, ordered by partition
 	// and then oldest first. Puts that only renew a TTL are left out. The pages together cover every
@@ -67,7 +67,7 @@ func (c *historyServiceClient) History(ctx context.Context, in *HistoryRequest, 
 // for forward compatibility.
 //
 // The writes that a topic with `cleanup.policy=compact` has not compacted yet. The settings
-// `history.ms` and `history.bytes` say how far back they reach. The service needs format level 6.
+// `history.ms` and `history.bytes` say how far back they reach.
 type HistoryServiceServer interface {
 	// Returns one page of the writes of a key or a prefix, deletions included, ordered by partition
 	// and then oldest first. Puts that only renew a TTL are left out. The pages together cover every

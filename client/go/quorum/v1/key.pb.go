@@ -27,8 +27,7 @@ const (
 )
 
 // How the acquire of a lock treats the lock's queue (TurnService in turn.proto). A write with a
-// `turn` needs `if_absent` as its first condition, on a key that it puts with a TTL. Nodes older than
-// 0.8.0 ignore the field.
+// `turn` needs `if_absent` as its first condition, on a key that it puts with a TTL.
 type Turn int32
 
 const (
@@ -320,7 +319,7 @@ type GetKeyRequest struct {
 	ForwardedBy *int32 `protobuf:"varint,14,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
 	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
 	ClusterId string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// True: entries use only `binary_key` and `binary_value`. Nodes older than 0.6.0 ignore this.
+	// True: entries use only `binary_key` and `binary_value`.
 	Binary        bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -563,7 +562,7 @@ type PutRequest struct {
 	ForwardedBy *int32 `protobuf:"varint,14,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
 	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
 	ClusterId string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// True: entries use only `binary_key` and `binary_value`. Nodes older than 0.6.0 ignore this.
+	// True: entries use only `binary_key` and `binary_value`.
 	Binary bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
 	// Only for the acquire of a lock: how it treats the lock's queue.
 	Turn          Turn `protobuf:"varint,18,opt,name=turn,proto3,enum=quorum.v1.Turn" json:"turn,omitempty"`
@@ -922,7 +921,7 @@ type DeleteRequest struct {
 	ForwardedBy *int32 `protobuf:"varint,14,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
 	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
 	ClusterId string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// True: entries use only `binary_key` and `binary_value`. Nodes older than 0.6.0 ignore this.
+	// True: entries use only `binary_key` and `binary_value`.
 	Binary        bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1212,7 +1211,7 @@ type TxnRequest struct {
 	ForwardedBy *int32 `protobuf:"varint,14,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
 	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
 	ClusterId string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// True: entries use only `binary_key` and `binary_value`. Nodes older than 0.6.0 ignore this.
+	// True: entries use only `binary_key` and `binary_value`.
 	Binary bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
 	// Only for the acquire of a lock: how it treats the lock's queue.
 	Turn          Turn `protobuf:"varint,18,opt,name=turn,proto3,enum=quorum.v1.Turn" json:"turn,omitempty"`
@@ -1430,7 +1429,7 @@ type ListRequest struct {
 	ForwardedBy *int32 `protobuf:"varint,14,opt,name=forwarded_by,json=forwardedBy,proto3,oneof" json:"forwarded_by,omitempty"`
 	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
 	ClusterId string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// True: entries use only `binary_key` and `binary_value`. Nodes older than 0.6.0 ignore this.
+	// True: entries use only `binary_key` and `binary_value`.
 	Binary        bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1611,8 +1610,7 @@ type ListResponse struct {
 	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	// The bytes of the log that the replicas have read to bring their tables up to date.
 	ScannedBytes uint64 `protobuf:"varint,4,opt,name=scanned_bytes,json=scannedBytes,proto3" json:"scanned_bytes,omitempty"`
-	// If the request has `partition`: the page shows the log below this offset. Absent from nodes
-	// older than 0.6.0.
+	// If the request has `partition`: the page shows the log below this offset.
 	NextOffset *int64 `protobuf:"varint,5,opt,name=next_offset,json=nextOffset,proto3,oneof" json:"next_offset,omitempty"`
 	// With `next_offset`: the epoch of the record before it; 0 if there is none.
 	LeaderEpoch   *int64 `protobuf:"varint,6,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
@@ -1719,7 +1717,7 @@ type WatchRequest struct {
 	TopicId *uint64 `protobuf:"varint,11,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
 	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
 	ClusterId string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// True: entries use only `binary_key` and `binary_value`. Nodes older than 0.6.0 ignore this.
+	// True: entries use only `binary_key` and `binary_value`.
 	Binary        bool `protobuf:"varint,17,opt,name=binary,proto3" json:"binary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

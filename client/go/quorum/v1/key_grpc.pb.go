@@ -36,7 +36,7 @@ const (
 //
 // The keys of a topic with `cleanup.policy=compact`. The log stays the only truth: a write is a
 // record, and a key's value is its last one. Errors are those of LogService (error.proto). Every
-// call may also fail with WRONG_CLEANUP_POLICY, and below format level 5 with FORMAT_LEVEL_TOO_LOW.
+// call may also fail with WRONG_CLEANUP_POLICY.
 //
 // A node keeps the keys of a partition in memory, as a *table*, from the first read on. If that does
 // not fit `--table-memory`, Get scans the partition, and List and conditions fail with
@@ -158,7 +158,7 @@ type KeyService_WatchClient = grpc.ServerStreamingClient[WatchResponse]
 //
 // The keys of a topic with `cleanup.policy=compact`. The log stays the only truth: a write is a
 // record, and a key's value is its last one. Errors are those of LogService (error.proto). Every
-// call may also fail with WRONG_CLEANUP_POLICY, and below format level 5 with FORMAT_LEVEL_TOO_LOW.
+// call may also fail with WRONG_CLEANUP_POLICY.
 //
 // A node keeps the keys of a partition in memory, as a *table*, from the first read on. If that does
 // not fit `--table-memory`, Get scans the partition, and List and conditions fail with

@@ -39,7 +39,7 @@ const (
 // refuses the appends of a replaced owner, also if that owner does not know it yet.
 //
 // A failed call carries a google.rpc.ErrorInfo with the domain "quorum.v1" and a reason of
-// ErrorReason (error.proto). A node of an older release answers UNIMPLEMENTED.
+// ErrorReason (error.proto).
 type LeadServiceClient interface {
 	// Joins a group, and receives its share of the partitions. A correct member does this:
 	//
@@ -70,9 +70,9 @@ type LeadServiceClient interface {
 	// the coordinator changes), SHUTTING_DOWN, MEMBER_EXPIRED, CREDENTIAL_EXPIRED, THROTTLED (also
 	// for a member that does not read its stream), and a lost connection.
 	//
-	// Errors that last: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION (also for
-	// a partition that a message names, and if the topic is deleted), TOPIC_REPLACED, INTERNAL_TOPIC,
-	// RESTORING, FORMAT_LEVEL_TOO_LOW, GROUP_LIMIT_REACHED, MEMBER_REPLACED, ACCESS_DENIED.
+	// Errors that last: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION (also
+	// for a partition that a message names, and if the topic is deleted), TOPIC_REPLACED,
+	// INTERNAL_TOPIC, RESTORING, GROUP_LIMIT_REACHED, MEMBER_REPLACED, ACCESS_DENIED.
 	Lead(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[LeadRequest, LeadResponse], error)
 	// Returns the members of a group and their partitions, as the coordinator knows them. The answer
 	// is a hint for finding an owner, and no proof of ownership. A new coordinator knows only the
@@ -150,7 +150,7 @@ type LeadService_WatchOwnersClient = grpc.ServerStreamingClient[WatchOwnersRespo
 // refuses the appends of a replaced owner, also if that owner does not know it yet.
 //
 // A failed call carries a google.rpc.ErrorInfo with the domain "quorum.v1" and a reason of
-// ErrorReason (error.proto). A node of an older release answers UNIMPLEMENTED.
+// ErrorReason (error.proto).
 type LeadServiceServer interface {
 	// Joins a group, and receives its share of the partitions. A correct member does this:
 	//
@@ -181,9 +181,9 @@ type LeadServiceServer interface {
 	// the coordinator changes), SHUTTING_DOWN, MEMBER_EXPIRED, CREDENTIAL_EXPIRED, THROTTLED (also
 	// for a member that does not read its stream), and a lost connection.
 	//
-	// Errors that last: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION (also for
-	// a partition that a message names, and if the topic is deleted), TOPIC_REPLACED, INTERNAL_TOPIC,
-	// RESTORING, FORMAT_LEVEL_TOO_LOW, GROUP_LIMIT_REACHED, MEMBER_REPLACED, ACCESS_DENIED.
+	// Errors that last: INVALID_REQUEST, INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION (also
+	// for a partition that a message names, and if the topic is deleted), TOPIC_REPLACED,
+	// INTERNAL_TOPIC, RESTORING, GROUP_LIMIT_REACHED, MEMBER_REPLACED, ACCESS_DENIED.
 	Lead(grpc.BidiStreamingServer[LeadRequest, LeadResponse]) error
 	// Returns the members of a group and their partitions, as the coordinator knows them. The answer
 	// is a hint for finding an owner, and no proof of ownership. A new coordinator knows only the

@@ -493,8 +493,7 @@ type AppendRequest struct {
 	// Records of other keys need not. Requires `expected_offset`, and a key in each record.
 	//
 	// OFFSET_MISMATCH may be spurious, because the leader remembers only recent keys, and only from
-	// the first such condition of its epoch on. An older node ignores this field, and applies the
-	// condition to the whole partition. So read again, and retry.
+	// the first such condition of its epoch on. So read again, and retry.
 	//
 	// Each node shard remembers the keys of its last 65,536 records, in partitions that had such a
 	// condition within ten minutes. So on a busy partition, the first attempt after an election or a
@@ -919,9 +918,8 @@ type TailRequest struct {
 	// `stalled`. It may then lack committed records for any time.
 	StaleOk bool `protobuf:"varint,21,opt,name=stale_ok,json=staleOk,proto3" json:"stale_ok,omitempty"`
 	// True: the reader can use the offsets of records that `quorumctl restore` has brought back. Such
-	// records form the snapshot below the log. The field has no effect on other snapshots, on one with
-	// uploaded bytes, with `cleanup.policy=compact`, or on nodes older than 0.8.0. With `offset`, it
-	// also needs `topic_id`.
+	// records form the snapshot below the log. The field has no effect on other snapshots, on one
+	// with uploaded bytes, or with `cleanup.policy=compact`. With `offset`, it also needs `topic_id`.
 	//
 	// A stream that begins with a `reset` still has that, the tokens and `snapshot_end`. But each of
 	// its messages with records also has `next_offset` and `last_epoch`.
@@ -929,9 +927,9 @@ type TailRequest struct {
 	// A stream from an `offset` among the restored records begins there, like one in the log: without
 	// `reset`, tokens or `snapshot_end`. Below the first restored record, it begins with the `reset`.
 	// A `last_epoch` that does not fit the restored records gives RECORDS_LOST, as for a reader that
-	// was ahead of the backup. Its metadata `restored_end` is the offset after those records.
-	// From version 0.9.0 on, a reader of a compacted topic that was ahead gets this error too, which
-	// is the field's only effect on such a topic.
+	// was ahead of the backup. Its metadata `restored_end` is the offset after those records. A
+	// reader of a compacted topic that was ahead gets this error too, which is the field's only
+	// effect on such a topic.
 	RestoredOffsets bool `protobuf:"varint,22,opt,name=restored_offsets,json=restoredOffsets,proto3" json:"restored_offsets,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -1233,8 +1231,7 @@ type TailResponse struct {
 	// this message if it starts at the token.
 	ResumeToken []byte `protobuf:"bytes,7,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
 	// The epoch that belongs to the `next_offset` or the `reset` of this message. Keep it with that
-	// position, for TailRequest.last_epoch. Absent if the node does not know it, or runs an older
-	// program.
+	// position, for TailRequest.last_epoch. Absent if the node does not know it.
 	LastEpoch     *int64 `protobuf:"varint,8,opt,name=last_epoch,json=lastEpoch,proto3,oneof" json:"last_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1806,7 +1803,7 @@ type ReadResponse struct {
 	// Set if the snapshot has more content. The next Read must start at this token.
 	ResumeToken []byte `protobuf:"bytes,9,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
 	// The epoch that belongs to `next_offset` or `resume_token`, for ReadRequest.last_epoch. Absent
-	// if the node does not know it, or runs an older program.
+	// if the node does not know it.
 	LastEpoch     *int64 `protobuf:"varint,10,opt,name=last_epoch,json=lastEpoch,proto3,oneof" json:"last_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2148,7 +2145,7 @@ type GetResponse struct {
 	// The bytes of the log that were read for this result. Those of a scan count against the
 	// caller's read quota, and those for a key table do not.
 	ScannedBytes uint64 `protobuf:"varint,6,opt,name=scanned_bytes,json=scannedBytes,proto3" json:"scanned_bytes,omitempty"`
-	// The `version` of `record`, for the conditions of KeyService. Empty from nodes older than 0.5.0.
+	// The `version` of `record`, for the conditions of KeyService.
 	Version       string `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2653,7 +2650,7 @@ type UploadSnapshotResponse struct {
 	Position *uint64 `protobuf:"varint,2,opt,name=position,proto3,oneof" json:"position,omitempty"`
 	// The id of the topic. Offsets and producers are valid only together with it.
 	TopicId *uint64 `protobuf:"varint,3,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
-	// The header's `last_epoch`, if the leader has checked it. An older leader leaves it out.
+	// The header's `last_epoch`, if the leader has checked it.
 	LastEpoch     *int64 `protobuf:"varint,4,opt,name=last_epoch,json=lastEpoch,proto3,oneof" json:"last_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3981,7 +3978,7 @@ type ListOffsetsResponse_Partition struct {
 	// time, so that a reader from there gets the snapshot. Otherwise at least `earliest_offset`.
 	TimestampOffset *int64 `protobuf:"varint,9,opt,name=timestamp_offset,json=timestampOffset,proto3,oneof" json:"timestamp_offset,omitempty"`
 	// The log has every record that was appended at or after this time. Absent if no record was
-	// compacted or deleted yet, and from nodes older than 0.7.0.
+	// compacted or deleted yet.
 	CompleteSince *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=complete_since,json=completeSince,proto3" json:"complete_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4127,9 +4124,8 @@ type UploadSnapshotRequest_Header struct {
 	// INCONSISTENT_CLUSTER_ID. Empty: not checked.
 	ClusterId string `protobuf:"bytes,13,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// The epoch that came with `end_offset`, as in TailRequest. If a recovery from a lost majority
-	// has discarded records that the snapshot includes, the result is RECORDS_LOST. An older node
-	// ignores this field, so first send a header without data, and look for `last_epoch` in the
-	// response. Range [0, 2^62). Absent or 0: not checked. Not allowed with `restore`.
+	// has discarded records that the snapshot includes, the result is RECORDS_LOST.
+	// Range [0, 2^62). Absent or 0: not checked. Not allowed with `restore`.
 	LastEpoch     *int64 `protobuf:"varint,14,opt,name=last_epoch,json=lastEpoch,proto3,oneof" json:"last_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

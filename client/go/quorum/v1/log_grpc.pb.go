@@ -70,8 +70,7 @@ type LogServiceClient interface {
 	// A status that ends the stream is the outcome of the first request without an answer, and means
 	// what it means for AppendBatch. If the stream breaks, the outcome of that request is unknown.
 	// The node ends a stream that is idle for a second, and one whose memory others wait for, with
-	// THROTTLED and `outcome` = "refused": send the request again on a new stream, at once. An older
-	// node answers UNIMPLEMENTED: use AppendBatch there.
+	// THROTTLED and `outcome` = "refused": send the request again on a new stream, at once.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
 	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
@@ -110,8 +109,7 @@ type LogServiceClient interface {
 	//
 	// Errors of a tail: those of Tail, ACCESS_DENIED (also while it is open), and THROTTLED if the
 	// stream has 20,000 tails. Errors of the stream: INVALID_REQUEST (a wrong field outside of
-	// `tail`), ACCESS_DENIED (no right to read any topic), THROTTLED, SHUTTING_DOWN. An older node
-	// answers UNIMPLEMENTED: use Tail there.
+	// `tail`), ACCESS_DENIED (no right to read any topic), THROTTLED, SHUTTING_DOWN.
 	TailMany(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[TailManyRequest, TailManyResponse], error)
 	// Returns committed records of one partition, as many as fit into one answer. The call does not
 	// wait for new records. No answer is larger than 4 MiB, unless a single record is.
@@ -131,8 +129,7 @@ type LogServiceClient interface {
 	// read quota.
 	//
 	// Errors: those of Tail, WRONG_CLEANUP_POLICY (also if the log begins with a snapshot that an
-	// application has uploaded), SCAN_LIMIT_EXCEEDED and REQUEST_TIMED_OUT. An older node answers
-	// UNIMPLEMENTED: use Tail there.
+	// application has uploaded), SCAN_LIMIT_EXCEEDED and REQUEST_TIMED_OUT.
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*GetResponse, error)
 	// Returns the first offset and the high watermark of partitions. Each partition has its own
 	// outcome. The call as a whole fails with the same errors as AppendBatch.
@@ -160,10 +157,9 @@ type LogServiceClient interface {
 	//
 	// Errors: INVALID_REQUEST (also for a wrong size or digest, and an offset inside a batch),
 	// INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED, INTERNAL_TOPIC,
-	// WRONG_CLEANUP_POLICY, FORMAT_LEVEL_TOO_LOW, OFFSET_OUT_OF_RANGE, SNAPSHOT_SUPERSEDED,
-	// PRODUCER_FENCED, UNKNOWN_PRODUCER, RESTORING, NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED,
-	// STORAGE_FULL, SHUTTING_DOWN, RECORDS_LOST, REQUEST_TIMED_OUT (also after 30 s without a
-	// message).
+	// WRONG_CLEANUP_POLICY, OFFSET_OUT_OF_RANGE, SNAPSHOT_SUPERSEDED, PRODUCER_FENCED,
+	// UNKNOWN_PRODUCER, RESTORING, NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED, STORAGE_FULL,
+	// SHUTTING_DOWN, RECORDS_LOST, REQUEST_TIMED_OUT (also after 30 s without a message).
 	UploadSnapshot(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[UploadSnapshotRequest, UploadSnapshotResponse], error)
 }
 
@@ -328,8 +324,7 @@ type LogServiceServer interface {
 	// A status that ends the stream is the outcome of the first request without an answer, and means
 	// what it means for AppendBatch. If the stream breaks, the outcome of that request is unknown.
 	// The node ends a stream that is idle for a second, and one whose memory others wait for, with
-	// THROTTLED and `outcome` = "refused": send the request again on a new stream, at once. An older
-	// node answers UNIMPLEMENTED: use AppendBatch there.
+	// THROTTLED and `outcome` = "refused": send the request again on a new stream, at once.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
 	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
@@ -368,8 +363,7 @@ type LogServiceServer interface {
 	//
 	// Errors of a tail: those of Tail, ACCESS_DENIED (also while it is open), and THROTTLED if the
 	// stream has 20,000 tails. Errors of the stream: INVALID_REQUEST (a wrong field outside of
-	// `tail`), ACCESS_DENIED (no right to read any topic), THROTTLED, SHUTTING_DOWN. An older node
-	// answers UNIMPLEMENTED: use Tail there.
+	// `tail`), ACCESS_DENIED (no right to read any topic), THROTTLED, SHUTTING_DOWN.
 	TailMany(grpc.BidiStreamingServer[TailManyRequest, TailManyResponse]) error
 	// Returns committed records of one partition, as many as fit into one answer. The call does not
 	// wait for new records. No answer is larger than 4 MiB, unless a single record is.
@@ -389,8 +383,7 @@ type LogServiceServer interface {
 	// read quota.
 	//
 	// Errors: those of Tail, WRONG_CLEANUP_POLICY (also if the log begins with a snapshot that an
-	// application has uploaded), SCAN_LIMIT_EXCEEDED and REQUEST_TIMED_OUT. An older node answers
-	// UNIMPLEMENTED: use Tail there.
+	// application has uploaded), SCAN_LIMIT_EXCEEDED and REQUEST_TIMED_OUT.
 	Get(context.Context, *GetRequest) (*GetResponse, error)
 	// Returns the first offset and the high watermark of partitions. Each partition has its own
 	// outcome. The call as a whole fails with the same errors as AppendBatch.
@@ -418,10 +411,9 @@ type LogServiceServer interface {
 	//
 	// Errors: INVALID_REQUEST (also for a wrong size or digest, and an offset inside a batch),
 	// INCONSISTENT_CLUSTER_ID, UNKNOWN_TOPIC_OR_PARTITION, TOPIC_REPLACED, INTERNAL_TOPIC,
-	// WRONG_CLEANUP_POLICY, FORMAT_LEVEL_TOO_LOW, OFFSET_OUT_OF_RANGE, SNAPSHOT_SUPERSEDED,
-	// PRODUCER_FENCED, UNKNOWN_PRODUCER, RESTORING, NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED,
-	// STORAGE_FULL, SHUTTING_DOWN, RECORDS_LOST, REQUEST_TIMED_OUT (also after 30 s without a
-	// message).
+	// WRONG_CLEANUP_POLICY, OFFSET_OUT_OF_RANGE, SNAPSHOT_SUPERSEDED, PRODUCER_FENCED,
+	// UNKNOWN_PRODUCER, RESTORING, NOT_LEADER, LEADER_NOT_AVAILABLE, THROTTLED, STORAGE_FULL,
+	// SHUTTING_DOWN, RECORDS_LOST, REQUEST_TIMED_OUT (also after 30 s without a message).
 	UploadSnapshot(grpc.ClientStreamingServer[UploadSnapshotRequest, UploadSnapshotResponse]) error
 	mustEmbedUnimplementedLogServiceServer()
 }

@@ -56,8 +56,7 @@ type ObserverServiceClient interface {
 	Fetch(ctx context.Context, in *FetchRequest, opts ...grpc.CallOption) (*FetchResponse, error)
 	// Carries one Fetch after the other, which costs less than a call for each. The node answers a
 	// request before it reads the next one, and only a standing request more than once. A status that
-	// ends the stream is the outcome of the request without a final response. An older node answers
-	// UNIMPLEMENTED: use Fetch there.
+	// ends the stream is the outcome of the request without a final response.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
 	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
@@ -188,8 +187,7 @@ type ObserverServiceServer interface {
 	Fetch(context.Context, *FetchRequest) (*FetchResponse, error)
 	// Carries one Fetch after the other, which costs less than a call for each. The node answers a
 	// request before it reads the next one, and only a standing request more than once. A status that
-	// ends the stream is the outcome of the request without a final response. An older node answers
-	// UNIMPLEMENTED: use Fetch there.
+	// ends the stream is the outcome of the request without a final response.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
 	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME

@@ -133,7 +133,7 @@ type RecordBatch struct {
 	ControlRecords []*ControlRecord `protobuf:"bytes,12,rep,name=control_records,json=controlRecords,proto3" json:"control_records,omitempty"`
 	// The compressed form: one zstd frame of a whole serialised batch, which declares a size of at
 	// most 32 MiB. The message then has no other field. Only a Fetch with `accepts_compressed` gets
-	// this form. Needs format level 7.
+	// this form.
 	Zstd          []byte `protobuf:"bytes,13,opt,name=zstd,proto3" json:"zstd,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -527,7 +527,7 @@ type ControlRecord_Voters struct {
 }
 
 type ControlRecord_LogPoint struct {
-	// A point at which the log may begin. Written only from format level 1 on.
+	// A point at which the log may begin.
 	LogPoint *LogPoint `protobuf:"bytes,5,opt,name=log_point,json=logPoint,proto3,oneof"`
 }
 
@@ -537,12 +537,12 @@ type ControlRecord_ProducerBinding struct {
 }
 
 type ControlRecord_Recovery struct {
-	// The partition was recovered from a lost majority. Written only from format level 1 on.
+	// The partition was recovered from a lost majority.
 	Recovery *RecoveryRecord `protobuf:"bytes,7,opt,name=recovery,proto3,oneof"`
 }
 
 type ControlRecord_Grant struct {
-	// A binding by which Lead gives the partition to a member. Written only from format level 2 on.
+	// A binding by which Lead gives the partition to a member.
 	Grant *ProducerBinding `protobuf:"bytes,8,opt,name=grant,proto3,oneof"`
 }
 

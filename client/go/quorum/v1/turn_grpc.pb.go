@@ -41,8 +41,7 @@ type TurnServiceClient interface {
 	//
 	// It needs the roles of an acquire, and counts against the read quota. It fails with THROTTLED if
 	// the leader has 4,096 waiters in the topic, or a node on the way as many as its memory allows.
-	// It fails with UNIMPLEMENTED at a node older than 0.8.0.
-	// After either, acquire without `turn`. Other errors are those of KeyService.
+	// After that, acquire without `turn`. Other errors are those of KeyService.
 	AwaitTurn(ctx context.Context, in *AwaitTurnRequest, opts ...grpc.CallOption) (*AwaitTurnResponse, error)
 }
 
@@ -80,8 +79,7 @@ type TurnServiceServer interface {
 	//
 	// It needs the roles of an acquire, and counts against the read quota. It fails with THROTTLED if
 	// the leader has 4,096 waiters in the topic, or a node on the way as many as its memory allows.
-	// It fails with UNIMPLEMENTED at a node older than 0.8.0.
-	// After either, acquire without `turn`. Other errors are those of KeyService.
+	// After that, acquire without `turn`. Other errors are those of KeyService.
 	AwaitTurn(context.Context, *AwaitTurnRequest) (*AwaitTurnResponse, error)
 	mustEmbedUnimplementedTurnServiceServer()
 }
