@@ -127,7 +127,7 @@ absl::StatusOr<std::vector<TopicSpec>> ReadTopicsFile(text::ByteSource& source) 
 
 absl::StatusOr<TopicStep> PlanTopicStep(const TopicSpec& wanted,
                                         const std::optional<Topic>& present) {
-  CleanupPolicy before;
+  CleanupPolicy before = present.has_value() ? CleanupPolicy() : topics::NewTopicPolicy();
   if (present.has_value()) {
     if (absl::Status status = CheckFixedCounts(wanted, *present); !status.ok()) return status;
     // A newer node may name settings that this program does not know. The file cannot list those.
@@ -139,7 +139,7 @@ absl::StatusOr<TopicStep> PlanTopicStep(const TopicSpec& wanted,
       }
     }
   }
-  const absl::StatusOr<CleanupPolicy> after = topics::ParseTopicConfig(wanted.config, before);
+  const absl::StatusOr<CleanupPolicy> after = topics::AlterPolicy(wanted.config, before);
   if (!after.ok()) return after.status();
   if (*after == before) return present.has_value() ? TopicStep::kKeep : TopicStep::kCreate;
   if (present.has_value()) {

@@ -80,6 +80,16 @@ TEST(TopicsFileTest, TheGraceOfLead_IsJudgedByTheTimeoutOfThePresentTopic) {
   EXPECT_EQ(PlanTopicStep(spec, topic).value(), TopicStep::kKeep);
 }
 
+TEST(TopicsFileTest, ALowerTimeout_TakesAnEqualGraceAlong) {
+  const TopicSpec spec{"a", {}, {}, {{"lead.timeout.ms", "4000"}}};
+  EXPECT_EQ(PlanTopicStep(spec, std::nullopt).value(), TopicStep::kCreate);
+  Topic topic;
+  (*topic.mutable_config())["lead.grace.ms"] = "10000";
+  EXPECT_EQ(PlanTopicStep(spec, topic).value(), TopicStep::kAlter);
+  (*topic.mutable_config())["lead.grace.ms"] = "9000";
+  EXPECT_FALSE(PlanTopicStep(spec, topic).ok());
+}
+
 TEST(TopicsFileTest, TheStep_DependsOnThePresentTopic) {
   Topic topic;
   topic.set_partition_count(1);
