@@ -384,7 +384,7 @@ TEST_F(CommandLineTest, EveryVerb_HasHelpWhoseExamplesParse) {
 TEST_F(CommandLineTest, Version_IsOneLine) {
   const Outcome outcome = Parse({"--version"});
   EXPECT_EQ(std::get<ExitCode>(outcome.parsed), ExitCode::kDone);
-  EXPECT_THAT(outcome.out, testing::MatchesRegex("quorumctl 0[.]9[.]0 [(]commit [^ ]+[)]\n"));
+  EXPECT_THAT(outcome.out, testing::MatchesRegex("quorumctl 0[.]10[.]0 [(]commit [^ ]+[)]\n"));
 }
 
 TEST(ParseTimeoutTest, Forms) {

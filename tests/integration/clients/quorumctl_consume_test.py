@@ -251,7 +251,7 @@ class ConsumeTest(ConsumeCase):
         self.ends(process, 1)
         self.assertEqual([entry["state"] for entry in self.lag(10)],
                          ["current", "current", "uncovered"])
-        self.ctl(re.search(r"grow the group: quorumctl (.*)\n", self.said())[1])
+        self.ctl(re.search(r"grow the group, run: quorumctl (.*)\n", self.said())[1])
         self.lag()
 
 
