@@ -1,15 +1,17 @@
 """Opens everything that a release has stored with today's programs. stored_data.py made the data.
 
-usage: data_test.py RELEASE QUORUMD QUORUMCTL OWN_LOOPBACK_LIBRARY CLOCK_BACK_LIBRARY
+usage: data_test.py RELEASE QUORUMD QUORUMCTL OWN_LOOPBACK CLOCK_BACK DIE_AT_WRITE
+
+The last three are the libraries of this folder.
 """
 
 import dataclasses
 import json
 import lzma
 import pathlib
-import re
 import shlex
 import shutil
+import signal
 import sys
 import tempfile
 import time
@@ -23,22 +25,24 @@ from key_data import ABANDONED, CHANGED, DAY, LEASES, KeyTopic, map_of
 from local_cluster import wait_until
 from mixed_cluster import (
     BOOTSTRAP,
+    LEVEL_MIN,
     NODES,
     MixedCluster,
     Programs,
     SecuredCluster,
     address,
     enter_own_loopback,
-    get_page,
+    gauge,
     json_lines,
 )
-from release import Release, part_of
+from release import LEVEL_SIX, LEVEL_ZERO, Release, part_of
 from secured_data import CLIENTS
 from stamped import OPTIONS, Stamp, answer_of, connect, disconnect, reason_of
 from stored_data import PADDING
 
 RELEASE = Release(sys.argv[1])
-QUORUMD, QUORUMCTL, LOOPBACK, CLOCK_BACK = (pathlib.Path(path).resolve() for path in sys.argv[2:])
+QUORUMD, QUORUMCTL, LOOPBACK, CLOCK_BACK, DIE_AT_WRITE = (
+    pathlib.Path(path).resolve() for path in sys.argv[2:])
 RECORDED = RELEASE.read("stopped")["time"]
 # The name of the first producer that stored_data.py binds.
 NAME = "first"
@@ -59,8 +63,11 @@ class DataCase(unittest.TestCase):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.programs = Programs(QUORUMD, QUORUMCTL, self.folder)
         self.addCleanup(disconnect)
-        self.cluster = MixedCluster(self.folder, {
-            "LD_PRELOAD": f"{LOOPBACK} {CLOCK_BACK}",
+        self.cluster = self.new_cluster()
+
+    def new_cluster(self, library="", **variables):
+        return MixedCluster(self.folder, variables | {
+            "LD_PRELOAD": f"{LOOPBACK} {CLOCK_BACK} {library}",
             "QUORUM_TEST_CLOCK_BACK_SECONDS": str(max(0, int(time.time()) - RECORDED)),
         })
 
@@ -190,7 +197,7 @@ class DataCase(unittest.TestCase):
         return answer.WhichOneof("kind")
 
     def bind(self, nodes, stamp):
-        """Asks the leader for a grant in place of `stamp`. Returns its answer, or its error."""
+        """Asks the leader for a grant in place of `stamp`."""
         from quorum.v1 import node_pb2, node_pb2_grpc
 
         topic = json.loads(self.programs.insist(f"quorumctl topic describe {stamp.topic} -o json"))
@@ -204,13 +211,14 @@ class DataCase(unittest.TestCase):
                 with grpc.insecure_channel(address(node)) as channel:
                     call = node_pb2_grpc.NodeServiceStub(channel).ExchangeBindings
                     answer = answer_of(call, request).topics[0].partitions[0]
-                if answer.HasField("holder") or "format level" in answer.error.message:
+                if answer.HasField("holder"):
                     return [answer]
             return []
 
         return wait_until("an answer of the leader", answers)[0]
 
-    def check_grant_replaces(self, nodes, fenced, owner):
+    def check_grant_replaces(self, nodes, fenced):
+        owner = dataclasses.replace(fenced, producer_epoch=fenced.producer_epoch + 1)
         answer = self.bind(nodes, fenced)
         self.assertEqual((answer.holder.producer_epoch, answer.HasField("grant")),
                          (owner.producer_epoch, False))
@@ -219,12 +227,6 @@ class DataCase(unittest.TestCase):
         with self.assertRaises(grpc.RpcError) as caught:
             owner.next().append(connect(), b"fenced")
         self.assertEqual(reason_of(caught.exception), "PRODUCER_FENCED")
-
-    def check_lead_is_refused(self, nodes, owner):
-        with self.assertRaises(grpc.RpcError) as caught:
-            self.join_group()
-        self.assertEqual(reason_of(caught.exception), "FORMAT_LEVEL_TOO_LOW")
-        self.assertIn("needs format level 2", self.bind(nodes, owner).error.message)
 
     def check_next_owner(self, old):
         new = self.programs.take_grant("shards")
@@ -242,12 +244,28 @@ class DataCase(unittest.TestCase):
             last = self.ctl(f"tail {partition} --last=1 --until-end --linearizable -o json")
             self.assertGreater(int(json_lines(last)[-1]["leaderEpoch"]), epoch)
 
-    def start(self, nodes):
-        if nodes == NODES:
-            self.cluster.start(self.programs)
-        else:
-            # The only node after a recovery is not ready, because it waits for more voters.
-            self.cluster.spawn(self.programs, nodes[0])
+    def start(self, nodes, running=()):
+        """Also waits until the cluster has raised its format level by itself."""
+        for node in set(nodes) - set(running):
+            self.cluster.spawn(self.programs, node)
+        for node in nodes:
+            # Without the other voters, a node is not ready.
+            self.cluster.await_page(node, "/readyz" if nodes == NODES else "/livez")
+            wait_until(f"node {node} has format level {LEVEL_MIN}",
+                       lambda node=node: gauge(node, "format_level") == LEVEL_MIN, pause=0.05)
+
+    def check_stored(self, note):
+        self.check_answers(note)
+        self.check_producers(note)
+        self.check_keys(note)
+
+    def check_newest_features(self, nodes):
+        """They need no command and no restart."""
+        wait_until("the silence timeout applies", lambda: all(
+            gauge(node, "silence_timeout_seconds") == 0.75 for node in nodes), pause=0.05)
+        self.programs.insist("quorumctl topic create newest --keys --by-prefix --replicas=1 "
+                             "--config=history.ms=1d")
+        self.ctl("topic delete newest")
 
     def check_directories(self, part, nodes=NODES):
         note = RELEASE.read(part)
@@ -255,26 +273,17 @@ class DataCase(unittest.TestCase):
         self.check_dumps(note)
         with self.cluster:
             self.start(nodes)
-            self.check_answers(note)
-            self.check_producers(note)
-            self.check_keys(note)
-            fenced = Stamp(**note["fenced"][0])
-            owner = dataclasses.replace(fenced, producer_epoch=fenced.producer_epoch + 1)
-            if "grant" not in note:
-                self.check_lead_is_refused(nodes, owner)
-            lost = "".join(f" --without={node}" for node in NODES if node not in nodes)
-            self.programs.insist(f"quorumctl cluster upgrade{lost}")
+            self.check_stored(note)
+            self.check_newest_features(nodes)
             self.cluster.kill(nodes)
             self.start(nodes)
-            self.check_answers(note)
-            self.check_producers(note)
-            self.check_keys(note)
+            self.check_stored(note)
             self.check_work_goes_on(note)
             self.check_restored_epochs(note)
             # Log sizes are stored from format level 3 on. Older ones are estimates.
             mark = "" if "epochs" in note else "~"
             self.assertRegex(self.ctl("topic list --sizes"), rf"\norders .* {mark}[\d.]+ \w*B\n")
-            self.check_grant_replaces(nodes, fenced, owner)
+            self.check_grant_replaces(nodes, Stamp(**note["fenced"][0]))
             self.assertEqual(self.join_group(), "joined")
             if "grant" in note:
                 self.check_next_owner(note["grant"])
@@ -295,37 +304,75 @@ class DirectoriesTest(DataCase):
     def test_killed_nodes(self):
         self.check_directories("killed")
 
-    def test_nodes_suspect_silent_leaders_only_from_format_level_6_on(self):
-        def metric(node, name):
-            return float(re.search(rf"(?m)^quorum_{name} (\S+)", get_page(node, "/metrics")[1])[1])
 
-        RELEASE.unpack("stopped", self.folder)
-        with self.cluster:
-            self.start(NODES)
+if RELEASE in (LEVEL_ZERO, LEVEL_SIX):
+
+    class RaiseTest(DataCase):
+        def setUp(self):
+            super().setUp()
+            self.note = RELEASE.read("killed")
+            RELEASE.unpack("killed", self.folder)
+
+        def kill_after_the_first_start(self, node):
+            """Without a majority, the node can only mark its own directory."""
+            with self.cluster:
+                self.cluster.spawn(self.programs, node)
+                self.cluster.await_page(node, "/livez")
+            inspection = self.programs.output(f"quorumd recover inspect --data-dir=node{node}")
+            self.assertIn(f"format_level={LEVEL_MIN}", inspection.splitlines()[0].split())
+
+        def test_kills_after_the_first_start_and_during_the_raise(self):
             for node in NODES:
-                self.assertEqual(metric(node, "silence_timeout_seconds") > 0,
-                                 metric(node, "format_level") >= 6)
-            self.programs.insist("quorumctl cluster upgrade")
-            wait_until("the default applies without a restart", lambda: all(
-                metric(node, "silence_timeout_seconds") == 0.75 for node in NODES))
+                self.kill_after_the_first_start(node)
+            with self.new_cluster(DIE_AT_WRITE, QUORUM_TEST_DIE_AT="format-level") as doomed:
+                for node in NODES:
+                    doomed.spawn(self.programs, node)
+                wait_until("a majority dies as it stores the raise",
+                           lambda: len(doomed.ended()) >= 2)
+                self.assertEqual(set(doomed.ended().values()), {-signal.SIGKILL})
+            with self.cluster:
+                self.start(NODES)
+                self.check_stored(self.note)
+                self.check_work_goes_on(self.note)
 
-    def test_history_needs_format_level_6(self):
-        RELEASE.unpack("stopped", self.folder)
-        with self.cluster:
-            self.start(NODES)
-            described = json_lines(self.programs.insist("quorumctl cluster describe -o json"))
-            level = described[0].get("formatLevel", 0)
-            # The settings of keys need a lower level, which must not hide that of the history.
-            lines = [f"topic create {name} --keys --config={name}=100000"
-                     for name in ("history.ms", "history.bytes")]
-            if level >= 5:
-                lines += [f"topic alter {LEASES} --config=history.ms=1d", f"history {LEASES}"]
-            for line in lines if level < 6 else ():
-                said = self.programs.run(f"quorumctl {line}").stderr
-                self.assertRegex(said, "(?s)FORMAT_LEVEL_TOO_LOW.*quorumctl cluster upgrade", line)
-            self.programs.insist("quorumctl cluster upgrade")
-            for line in lines:
-                self.programs.insist(f"quorumctl {line}")
+        def test_a_node_that_misses_the_raise_joins_later(self):
+            with self.cluster:
+                self.start((1, 2))
+                self.start(NODES, running=(1, 2))
+                # Only a node that has caught up can lead.
+                for partition in ("__metadata:0", "orders:0"):
+                    self.programs.insist(f"quorumctl elect {partition} --to=3")
+                self.check_stored(self.note)
+                self.check_work_goes_on(self.note)
+
+        def join(self, node):
+            """Returns the ids of all nodes, after a further one has come and gone."""
+            self.cluster.join(self.programs, node)
+            self.cluster.stop([node])
+            described = json.loads(self.programs.insist("quorumctl cluster describe -o json"))
+            return [each["nodeId"] for each in described["nodes"]]
+
+        def producer_ids(self):
+            """Each node has its own block of ids."""
+            return [Stamp.first(connect(address(node)), "orders", 0).producer_id for node in NODES]
+
+        if RELEASE == LEVEL_ZERO:
+
+            def test_no_id_is_given_out_twice_after_a_compaction_of_the_metadata(self):
+                # An id below 2^62 is from a block, and any earlier one of it may be in use.
+                recorded = [repeat["stamp"]["producer_id"] for repeat in self.note["repeats"]]
+                ids = [max(each for each in recorded if each < 2**62)]
+                with self.cluster:
+                    self.start(NODES)
+                    ids += sorted(self.producer_ids())
+                    self.assertCountEqual(self.join(4), [1, 2, 3, 4])
+                    interface.fold_catalog(self.programs)
+                    self.cluster.kill()
+                    self.start(NODES)
+                    ids += sorted(self.producer_ids())
+                    self.assertCountEqual(self.join(5), [1, 2, 3, 4, 5])
+                    self.check_producers(self.note)
+                self.assertEqual(ids, sorted(set(ids)))
 
 
 if RELEASE.has("backup"):
@@ -337,7 +384,6 @@ if RELEASE.has("backup"):
             self.ctl("verify backup")
             with self.cluster:
                 self.cluster.found(self.programs)
-                self.programs.insist("quorumctl cluster upgrade")
                 self.ctl(f"restore {' '.join(note['topics'])} --from=backup")
                 self.check_answers(note, ignored=NEW_AFTER_RESTORE)
                 self.check_restored_keys(note)
@@ -490,7 +536,10 @@ if RELEASE.has("recovery"):
             with self.cluster:
                 self.start((1,))
                 wait_until("a leader", lambda: not self.programs.run("quorumctl status").returncode)
-                self.check_answers(RELEASE.read("killed"))
+                note = RELEASE.read("killed")
+                self.check_answers(note)
+                used = {repeat["stamp"]["producer_id"] for repeat in note["repeats"]}
+                self.assertNotIn(Stamp.first(connect(), "orders", 0).producer_id, used)
 
         def test_plan_of_the_release(self):
             self.recover(lambda: shutil.copy(RELEASE.folder / "recovery.plan", self.folder))

@@ -62,8 +62,8 @@ def _cpp_example(path):
 def release_tests():
     """Checks today's programs against the release in this folder."""
     loopback = ["//tests/releases:own_loopback.so"]
-    clock = ["//tests/releases:clock_back.so"]
-    _python_test("data_test", _PROGRAMS + loopback + clock, tags = ["default"])
+    faults = ["//tests/releases:clock_back.so", "//tests/releases:die_at_write.so"]
+    _python_test("data_test", _PROGRAMS + loopback + faults, tags = ["default"])
     if native.package_name().endswith("/" + NEWEST):
         _python_test("interface_test", _PROGRAMS + loopback, tags = ["gate"])
         _python_test("examples_test", _PROGRAMS[:1] + [_cpp_example(path) for path in _CPP_EXAMPLES])

@@ -76,6 +76,12 @@ def get_page(node: int, path: str) -> tuple[int, str]:
         connection.close()
 
 
+def gauge(node: int, name: str) -> float | None:
+    """The value of a metric without labels, if the node answers."""
+    found = re.search(rf"(?m)^quorum_{name} (\S+)", get_page(node, "/metrics")[1])
+    return float(found[1]) if found else None
+
+
 @dataclasses.dataclass(frozen=True)
 class Programs:
     """quorumd and quorumctl of one build. Commands run in `folder`, which has the data."""
@@ -177,7 +183,9 @@ class MixedCluster:
 
     @staticmethod
     def identity(node: int) -> str:
-        return f"--data-dir=node{node} --cluster-id={CLUSTER_ID} --node-id={node}"
+        """A node beyond the founders gets its id from the cluster."""
+        node_id = f" --node-id={node}" if node in NODES else ""
+        return f"--data-dir=node{node} --cluster-id={CLUSTER_ID}{node_id}"
 
     @contextlib.contextmanager
     def delayed_links(self, round_trip_ms: int) -> Iterator[None]:
@@ -216,6 +224,9 @@ class MixedCluster:
         """Returns when the empty disk has replaced the old one as a voter."""
         self.kill([node])
         shutil.rmtree(self._folder / f"node{node}")
+        self.join(programs, node)
+
+    def join(self, programs: Programs, node: int) -> None:
         programs.output(f"quorumd format {self.identity(node)} --join")
         self.start(programs, [node])
 
@@ -240,11 +251,15 @@ class MixedCluster:
         for node in self._processes:
             self.await_page(node, "/readyz")
 
+    def ended(self) -> dict[int, int]:
+        """The exit codes of the nodes that have ended by themselves."""
+        return {node: process.returncode for node, process in self._processes.items()
+                if process.poll() is not None}
+
     def await_page(self, node: int, path: str) -> None:
         def says_yes() -> bool:
-            for other, process in self._processes.items():
-                if process.poll() is not None:
-                    raise AssertionError(f"node {other} ended with {process.returncode}")
+            if codes := self.ended():
+                raise AssertionError(f"nodes have ended with the exit codes {codes}")
             return get_page(node, path)[0] == 200
 
         wait_until(f"{path} of node {node} says yes", says_yes, pause=0.05)
