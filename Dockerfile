@@ -27,4 +27,4 @@ RUN useradd --create-home --home-dir /var/lib/quorum --uid 65532 quorum
 USER quorum
 EXPOSE 7101 7201
 ENTRYPOINT ["quorumd"]
-CMD ["dev", "--listen-address=0.0.0.0:7101"]
+CMD ["dev", "--data-dir=/var/lib/quorum/data", "--listen-address=0.0.0.0:7101"]

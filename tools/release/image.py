@@ -60,7 +60,7 @@ def configuration(programs: Programs, layers: list[bytes]) -> dict[str, Any]:
             "User": f"{USER}:{USER}",
             "Env": ["PATH=/usr/local/bin"],
             "Entrypoint": ["/usr/local/bin/quorumd"],
-            "Cmd": ["dev", "--listen-address=0.0.0.0:7101"],
+            "Cmd": ["dev", "--data-dir=/var/lib/quorum/data", "--listen-address=0.0.0.0:7101"],
             "WorkingDir": "/",
             "ExposedPorts": {"7101/tcp": {}, "7201/tcp": {}},
             "StopSignal": "SIGTERM",

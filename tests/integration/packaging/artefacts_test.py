@@ -269,14 +269,15 @@ class ImageTest(unittest.TestCase):
         run("cmp", again, artefact("*-image.tar"))
 
     @needs_users
-    def test_its_command_serves_one_node(self):
+    def test_its_command_serves_one_node_and_keeps_its_records(self):
         container = self.container()
         node = container.start(*self.config["Cmd"])
         container.run("quorumctl", "topic", "create", "orders")
         container.append(range(10))
-        container.expect_values(10)
         node.terminate()
         self.assertEqual(node.wait(), 0)
+        container.start(*self.config["Cmd"])
+        container.expect_values(10)
 
     @needs_users
     def test_the_commands_of_the_compose_file_make_a_cluster(self):

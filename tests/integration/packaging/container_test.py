@@ -57,13 +57,15 @@ class DockerfileTest(ContainerTest):
         self.assertEqual(run("podman", "exec", CLIENT, "find", "/usr/local", "!", "-user", "root"),
                          "")
 
-    def test_its_command_serves_one_node_and_stops_cleanly(self):
+    def test_its_command_serves_one_node_stops_cleanly_and_keeps_its_records(self):
         run("podman", "run", "--detach", "--name=node", "--publish=127.0.0.1:7101:7101", BUILT)
         self.addCleanup(run, "podman", "rm", "--force", "--time=0", "node")
         self.quorumctl("topic create orders")
         self.append_and_consume("first")
         run("podman", "stop", "--time=120", "node")
         self.assertEqual(run("podman", "inspect", "--format={{.State.ExitCode}}", "node"), "0\n")
+        run("podman", "start", "node")
+        self.append_and_consume("second")
 
 
 class ComposeTest(ContainerTest):
