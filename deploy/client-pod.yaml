@@ -1,5 +1,6 @@
-# A client of a secured cluster that has no secret of its own. Its principal is
+# A client that has no secret of its own. Its principal is
 # jwt:system:serviceaccount:NAMESPACE:client. The pod only waits; put your program in its place.
+# In another namespace, copy the ConfigMap quorum-ca there, and bootstrap at quorum.NS.svc:7101.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,5 +1,6 @@
 # Three nodes on one machine, for trials and for the tests of your programs. They are at
-# 127.0.0.1:7101 to 7103, where quorumctl looks by default.
+# 127.0.0.1:7101 to 7103, where quorumctl looks by default. They have no TLS, so every user of this
+# machine has full access.
 #
 # Each node has a service that formats its volume, and that leaves a formatted one alone. Node 1
 # bootstraps the cluster only if the other two have never joined one. So a node whose volume
@@ -36,7 +37,7 @@ services:
   node1:
     <<: *node
     command: >-
-      serve --data-dir=/var/lib/quorum --cluster-id=compose --node-id=1
+      serve --insecure --data-dir=/var/lib/quorum --cluster-id=compose --node-id=1
       --listen-address=node1:7101 --http-address=node1:7201
       --bootstrap=node1:7101,node2:7101,node3:7101
     depends_on: {format1: {condition: service_completed_successfully}}
@@ -52,7 +53,7 @@ services:
   node2:
     <<: *node
     command: >-
-      serve --data-dir=/var/lib/quorum --cluster-id=compose --node-id=2
+      serve --insecure --data-dir=/var/lib/quorum --cluster-id=compose --node-id=2
       --listen-address=node2:7101 --http-address=node2:7201
       --bootstrap=node1:7101,node2:7101,node3:7101
     depends_on: {format2: {condition: service_completed_successfully}}
@@ -68,7 +69,7 @@ services:
   node3:
     <<: *node
     command: >-
-      serve --data-dir=/var/lib/quorum --cluster-id=compose --node-id=3
+      serve --insecure --data-dir=/var/lib/quorum --cluster-id=compose --node-id=3
       --listen-address=node3:7101 --http-address=node3:7201
       --bootstrap=node1:7101,node2:7101,node3:7101
     depends_on: {format3: {condition: service_completed_successfully}}

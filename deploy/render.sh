@@ -6,8 +6,14 @@ set -euo pipefail
 
 deploy="$(dirname "${BASH_SOURCE[0]}")"
 folder="${1:-${deploy}/kubernetes}"
-for file in account.yaml disruption.yaml services.yaml statefulset.yaml; do
-  text="$(helm template quorum "${deploy}/chart" --show-only "templates/${file}" "${@:2}")"
+render=(helm template quorum "${deploy}/chart" "${@:2}")
+all="$("${render[@]}")"
+for file in {account,disruption,issuer,networkpolicy,services,statefulset}.yaml; do
+  if [[ "${all}" != *"/templates/${file}"* ]]; then
+    rm -f "${folder}/${file}"
+    continue
+  fi
+  text="$("${render[@]}" --show-only "templates/${file}")"
   {
     echo "# deploy/render.sh has made this file from deploy/chart/templates/${file}."
     sed -e 1d -e '/^# Source: /d' -e '/^  namespace: /d' -e '/^$/d' <<<"${text}"

@@ -19,7 +19,7 @@ tuning: default
 # default: a pod stays ready without its peers, so that a lone survivor serves stale reads.
 # connected: a pod that is cut off from its peers leaves the client Services after about 15 s. After
 #   the loss of a majority no pod is ready, and unready pods block drains. By default both Services
-#   are also empty after a power cut from which one machine does not return. Needs version 0.6.0.
+#   are also empty after a power cut from which one machine does not return.
 readiness: default
 
 # RollingUpdate: a change of the pods replaces them. From Kubernetes 1.37 on, it stops all unready
@@ -50,7 +50,7 @@ founding: auto
 mark:
   # Disable it if you cannot create a Role.
   enabled: true
-  # Also used by tls.jwt.kubernetes.
+  # Also used by tls.generate and tls.jwt.kubernetes.
   apiServer: https://kubernetes.default.svc:443
 
 # NAME, the prefix of all object names. Default: the release name, plus "-quorum" unless it contains
@@ -83,9 +83,11 @@ storage:
 #     config: {cleanup.policy: delete, retention.ms: 7d}
 #   - name: cfg
 #     config: {cleanup.policy: compact, key.partitioner: murmur2, segment.bytes: 4MiB, history.ms: 1d}
+# A crashed owner's partitions fail over after 10 s. For consumer groups and owners that use their
+# fencing token, set `lead.grace.ms: 300`. history.ms keeps up to 256 MiB unless history.bytes is set.
 # For TTLs and locks, use another topic like cfg, with `key.leases: true` and without history.ms.
 # `key.partitioner: prefix` keeps keys with the same first component in one partition, and
-# `deletion.protection: true` refuses to delete or replace a topic. Both need format level 7.
+# `deletion.protection: true` refuses to delete or replace a topic.
 # The Job refuses a changed `partitions` or `replicas`: raise those with `quorumctl topic alter`,
 # and then update the file.
 topics: []
@@ -113,11 +115,12 @@ recovery: false
 
 # Restricts ingress to this release's pods and the peers below.
 networkPolicy:
-  enabled: false
-  # May use the client port. Default: all pods of the namespace.
-  clients:
-    - podSelector: {}
-  # May use the HTTP port, with /metrics. For example:
+  # true, false, or auto: on with the certificate of tls.generate.
+  enabled: auto
+  # A list of peers that may use the client port. auto: all pods of the namespace if `enabled` is
+  # true, and otherwise everybody, because TLS and ACLs guard that port.
+  clients: auto
+  # May use the HTTP port, with /metrics. monitoring.podMonitor needs this. For example:
   #   - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
   monitoring: []
 
@@ -132,8 +135,14 @@ monitoring:
   # Labels by which your Prometheus selects these objects. For example: {release: prometheus}
   labels: {}
 
-# Either secretName or certManager enables mTLS and ACLs. A running cluster also needs `mode`.
+# Each of generate, secretName and certManager enables mTLS and ACLs. A running cluster without TLS
+# also needs `mode`.
 tls:
+  # Unless secretName or certManager is set, a Job creates the Secret NAME-tls with a certificate for
+  # ten years, and the ConfigMap NAME-ca for clients. It keeps those that exist, and both outlive the
+  # release. The CA's key is discarded, so clients use tokens.
+  # false: no TLS, so anyone who reaches a pod has full access.
+  generate: true
   # A Secret with tls.crt, tls.key and ca.crt, as written by `quorumctl certs node --shared`.
   secretName: ""
   # Has cert-manager create a CA and the Secret NAME-tls in this namespace. The CA lasts ten years,
@@ -147,10 +156,13 @@ tls:
   peerNames: []
   # JWT authentication, for example with service account tokens.
   jwt:
-    # Fetches service account signing keys from the apiserver, and follows their rotation.
-    kubernetes: false
+    # Accepts the tokens of service accounts. The nodes fetch the signing keys from the apiserver,
+    # and follow their rotation. true, false, or auto: on with the certificate of `generate`, unless
+    # keysConfigMap is set.
+    kubernetes: auto
     # For another issuer: a ConfigMap with its public keys as jwks.json. Keep it current.
     keysConfigMap: ""
+    # Default with `kubernetes`: the issuer of the node's own token.
     issuer: ""
     # Default: NAME.
     audience: ""
@@ -177,7 +189,7 @@ jobResources:
   requests: {cpu: 50m, memory: 128Mi}
   limits: {cpu: "1", memory: 512Mi}
 
-# Extra flags for `quorumd serve`, such as --move-after-ms=600000. The chart does not check their
+# Extra flags for `quorumd serve`, such as --compress-batches=true. The chart does not check their
 # names; an unknown flag makes the pod exit and log it.
 extraFlags: []
 # Extra environment variables for the node container.

@@ -15,8 +15,10 @@ spec:
   selector:
     app.kubernetes.io/name: quorum
   ports:
+    # Nodes dial pod IPs, for which Istio uses mTLS only on the TCP ports of a headless Service.
     - {name: grpc, port: 7101, appProtocol: tcp}
     - {name: tcp-http, port: 7201, appProtocol: tcp}
+    - {name: peer, port: 7301, appProtocol: tcp}
 ---
 # The addresses of the pods under one name, for clients that choose a node themselves.
 apiVersion: v1
@@ -34,7 +36,7 @@ spec:
   selector:
     app.kubernetes.io/name: quorum
   ports:
-    - {name: grpc, port: 7101, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7101, appProtocol: tcp}
 ---
 # One address that leads to any ready pod. It never changes, so no DNS cache can make it stale.
 apiVersion: v1
@@ -49,4 +51,4 @@ spec:
   selector:
     app.kubernetes.io/name: quorum
   ports:
-    - {name: grpc, port: 7101, appProtocol: kubernetes.io/h2c}
+    - {name: grpc, port: 7101, appProtocol: tcp}

@@ -7,6 +7,8 @@ metadata:
     app.kubernetes.io/name: quorum
     app.kubernetes.io/instance: "quorum"
     app.kubernetes.io/part-of: quorum
+  # The chart reads this at the next upgrade, to refuse an accidental change of the certificate.
+  annotations: {quorum.io/certificate: generated}
 spec:
   serviceName: quorum-peers
   replicas: 3
@@ -14,7 +16,10 @@ spec:
   ordinals: {start: 1}
   # A pod becomes ready only with a majority, so no pod may wait for another to be ready.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  updateStrategy:
+    type: RollingUpdate
+    # Without this, Kubernetes 1.37 recreates an unready pod from the old template, endlessly.
+    rollingUpdate: {partition: 0}
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels:
@@ -71,7 +76,7 @@ spec:
             - --data-dir=/var/lib/quorum/data
             - "--cluster-id=quorum"
             - --node-id=$(QUORUM_NODE_ID)
-            - --founder=1@quorum-1.quorum-peers.$(NAMESPACE).svc:7101
+            - --founder=1@quorum-1.quorum-peers.$(NAMESPACE).svc:7301
             - --found-with=quorum-2.quorum-peers.$(NAMESPACE).svc:7201,quorum-3.quorum-peers.$(NAMESPACE).svc:7201
             - --also-ask=quorum-peers.$(NAMESPACE).svc:7201
             - --founding-mark=quorum-founded
@@ -105,8 +110,15 @@ spec:
             - --http-address=[::]:7201
             # A cached DNS name would resolve to the pod's previous address.
             - --advertised-address=$(POD_IP):7101
-            - --bootstrap=quorum-1.quorum-peers.$(NAMESPACE).svc:7101,quorum-2.quorum-peers.$(NAMESPACE).svc:7101,quorum-3.quorum-peers.$(NAMESPACE).svc:7101
+            - --bootstrap=quorum-1.quorum-peers.$(NAMESPACE).svc:7301,quorum-2.quorum-peers.$(NAMESPACE).svc:7301,quorum-3.quorum-peers.$(NAMESPACE).svc:7301
             - --rack=$(RACK)
+            - --tls-dir=/etc/quorum-tls
+            - --tls-mode=all
+            - --access=enforce
+            - --peer-listen-address=[::]:7301
+            - --peer-advertised-address=$(POD_IP):7301
+            - --jwt-kube-api=https://kubernetes.default.svc:443
+            - "--jwt-audience=quorum"
           image: quorum:0.10.0
           imagePullPolicy: IfNotPresent
           securityContext:
@@ -124,24 +136,30 @@ spec:
             # Empty unless Kubernetes copies this label from the machine to the pod.
             - name: RACK
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            # For the preStop hook, and for `kubectl exec`.
+            - {name: QUORUM_BOOTSTRAP, value: "127.0.0.1:7301"}
+            - {name: QUORUM_TLS_DIR, value: /etc/quorum-tls}
+            - {name: QUORUM_TLS_SERVER_NAME, value: "urn:quorum:quorum:nodes"}
+            - {name: QUORUM_DIRECT, value: "1"}
           ports:
             - {name: grpc, containerPort: 7101}
             - {name: http, containerPort: 7201}
+            - {name: peer, containerPort: 7301}
           # A node may need minutes to read a large data directory.
           startupProbe:
-            grpc: {port: 7101, service: startup}
+            httpGet: {port: 7201, path: /livez}
             periodSeconds: 1
             timeoutSeconds: 3
             failureThreshold: 600
           # Fails only if the node's own threads hang, and never because of other nodes.
           livenessProbe:
-            grpc: {port: 7101, service: liveness}
+            httpGet: {port: 7201, path: /livez}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           # Succeeds when the node has caught up. Rolling updates and evictions wait for that.
           readinessProbe:
-            grpc: {port: 7101, service: readiness}
+            httpGet: {port: 7201, path: /readyz}
             periodSeconds: 2
             timeoutSeconds: 3
             failureThreshold: 3
@@ -161,7 +179,13 @@ spec:
             limits: {memory: 1Gi}
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorum}
+            - {name: tls, mountPath: /etc/quorum-tls, readOnly: true}
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       volumes:
+        - name: tls
+          secret:
+            secretName: "quorum-tls"
+            defaultMode: 288
         # The init container gets this token for the marker ConfigMap, the node only for tls.jwt.kubernetes.
         - name: account
           projected:

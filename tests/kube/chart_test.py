@@ -1,12 +1,9 @@
 """Tests the chart, and the walk's judge and skip, without a cluster. Needs helm in PATH."""
 
-import http.server
 import json
 import re
 import subprocess
-import tarfile
 import tempfile
-import threading
 import unittest
 from pathlib import Path
 from typing import Any
@@ -15,14 +12,13 @@ import case_report
 import history
 import manual
 import yaml
+from rendering import (ACCEPTED, DEPLOY, EVERYTHING, JWT, NO_TLS, OWN_JWT, PLAIN, PROMETHEUS,
+                       SECRET, by_name, helm, jobs, node_pod, pods, render, upgrade)
+from tls_cases import DefaultsTest, TlsTest
 
-DEPLOY = manual.ROOT / "deploy"
-# Turns on each optional object, except those of the recovery.
-EVERYTHING = {"topics": [{"name": "a"}], "backup": {"enabled": True, "restorePod": True},
-              "networkPolicy": {"enabled": True}}
-SECRET = {"secretName": "keys"}
-JWT = {"jwt": {"keysConfigMap": "jwks", "issuer": "https://issuer.example"}}
-OWN_JWT = {"jwt": {"kubernetes": True, "issuer": "https://kubernetes.default.svc"}}
+# The runner finds these cases among this module's names.
+__all__ = ["DefaultsTest", "TlsTest"]
+
 # Values that must be refused, each after the name that the error must contain.
 WRONG = [
     ("replicas", {"replicas": 0}),
@@ -87,13 +83,17 @@ WRONG = [
     ("tls/admins/0", {"tls": SECRET | {"admins": ["admin"]}}),
     ("tls/admins/0", {"tls": SECRET | {"admins": ["cn:a,cn:b"]}}),
     ("tls/admins/0", {"tls": SECRET | {"admins": ["cn:a*b"]}}),
-    ("tls.admins", {"tls": {"admins": ["cn:admin"]}}),
-    ("tls.mode", {"tls": {"mode": "peers"}}),
-    ("tls.jwt.keysConfigMap", {"tls": JWT}),
+    ("tls.admins", {"tls": NO_TLS | {"admins": ["cn:admin"]}}),
+    ("tls.mode", {"tls": NO_TLS | {"mode": "peers"}}),
+    ("tls.jwt.keysConfigMap", {"tls": NO_TLS | JWT}),
     ("tls.jwt.keysConfigMap", {"tls": SECRET | {"jwt": {"issuer": "a"}}}),
     ("tls.jwt.issuer", {"tls": SECRET | {"jwt": {"keysConfigMap": "a"}}}),
-    ("tls.jwt.issuer", {"tls": SECRET | {"jwt": {"kubernetes": True}}}),
-    ("tls.jwt.kubernetes", {"tls": OWN_JWT}),
+    ("tls/generate", {"tls": {"generate": "no"}}),
+    ("networkPolicy/enabled", {"networkPolicy": {"enabled": "false"}}),
+    ("networkPolicy/clients", {"networkPolicy": {"clients": "all"}}),
+    ("networkPolicy.monitoring", {"monitoring": {"podMonitor": True}}),
+    ("extraFlags[0]", {"extraFlags": ["--insecure"]}),
+    ("tls.jwt.kubernetes", {"tls": NO_TLS | OWN_JWT}),
     ("tls.jwt.keysConfigMap", {"tls": SECRET | {"jwt": JWT["jwt"] | OWN_JWT["jwt"]}}),
     ("tls.peerNames", {"tls": {"peerNames": ["a"]}}),
     ("tls.peerNames", {"tls": {"certManager": True, "peerNames": ["a"]}}),
@@ -105,79 +105,12 @@ WRONG = [
     ("extraEnv[0].name", {"tls": SECRET, "extraEnv": [{"name": "QUORUM_TLS_DIR", "value": "x"}]}),
 ]
 
-Objects = dict[tuple[str, str], Any]
-
-
-def helm(*words: str, values: object) -> "subprocess.CompletedProcess[str]":
-    return subprocess.run(["helm", *words, str(DEPLOY / "chart"), "--values=-"],
-                          input=json.dumps(values), text=True, capture_output=True, check=False)
-
-
-def by_name(text: str) -> Objects:
-    return {(found["kind"], found["metadata"]["name"]): found
-            for found in yaml.safe_load_all(text) if found}
-
-
-def render(values: object, *words: str, release: str = "quorum") -> Objects:
-    done = helm("template", "--namespace=default", *words, release, values=values)
-    assert done.returncode == 0, done.stderr
-    return by_name(done.stdout)
-
-
-def pods(objects: Objects) -> Objects:
-    """The pods and the templates of pods."""
-    found = {}
-    for (kind, name), pod in objects.items():
-        if kind == "CronJob":
-            pod = pod["spec"]["jobTemplate"]
-        if kind in ("Pod", "Job", "CronJob", "StatefulSet"):
-            found[kind, name] = pod["spec"].get("template", pod)
-    return found
-
-
-def node_pod(values: object) -> Any:
-    return pods(render(values))["StatefulSet", "quorum"]
-
-
-def jobs(values: object) -> set[str]:
-    return {name for kind, name in render(values, "--no-hooks") if kind == "Job"}
-
-
-def upgrade(old: object, new: object) -> "subprocess.CompletedProcess[str]":
-    """Renders `new` against a mock apiserver, which has the StatefulSet of the values `old`."""
-    version = {"groupVersion": "apps/v1", "version": "v1"}
-    resource = {"name": "statefulsets", "kind": "StatefulSet", "namespaced": True}
-    pages = {
-        "/version": {"major": "1", "minor": "34", "gitVersion": "v1.34.0"},
-        "/api/v1": {"groupVersion": "v1",
-                    "resources": [{"name": "services", "kind": "Service", "namespaced": True}]},
-        "/apis": {"groups": [{"name": "apps", "versions": [version]}]},
-        "/apis/apps/v1": {"groupVersion": "apps/v1", "resources": [resource]},
-        "/apis/apps/v1/namespaces/default/statefulsets/quorum":
-            render(old)["StatefulSet", "quorum"],
-    }
-
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def do_GET(self) -> None:
-            page = pages.get(self.path.partition("?")[0])
-            self.send_response_only(200 if page else 404)
-            self.send_header("Content-Type", "application/json")
-            self.end_headers()
-            self.wfile.write(json.dumps(page or {}).encode())
-
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
-        done = helm("template", "--dry-run=server", "--kubeconfig=/dev/null", "--namespace=default",
-                    f"--kube-apiserver=http://127.0.0.1:{server.server_port}", "quorum", values=new)
-        server.shutdown()
-    return done
-
 
 class ChartTest(unittest.TestCase):
     maxDiff = None
 
     def test_lint(self) -> None:
-        for values in ({}, EVERYTHING, {"recovery": True}, manual.example_values(),
+        for values in ({}, PLAIN, EVERYTHING, {"recovery": True}, manual.example_values(),
                        EVERYTHING | {"tls": {"certManager": True} | JWT}):
             done = helm("lint", "--strict", values=values)
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
@@ -198,6 +131,9 @@ class ChartTest(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             subprocess.run([DEPLOY / "render.sh", folder, "--namespace=prod"], check=True)
             fresh = texts(Path(folder))
+            subprocess.run([DEPLOY / "render.sh", folder, "--set=tls.generate=false"], check=True)
+            plain = texts(Path(folder))
+        self.assertEqual(by_name("---\n".join(plain.values())), render(PLAIN, "--no-hooks"))
         self.assertEqual(texts(DEPLOY / "kubernetes"), fresh, "run deploy/render.sh")
         self.assertEqual(by_name("---\n".join(fresh.values())), render({}, "--no-hooks"))
 
@@ -211,7 +147,8 @@ class ChartTest(unittest.TestCase):
 
     def test_monitoring_has_the_shipped_files_and_watches_its_own_pods(self) -> None:
         wanted = {"podMonitor": True, "rules": True, "dashboard": True, "labels": {"release": "p"}}
-        objects = render({"monitoring": wanted}, "--namespace=ns", release="quorum-a")
+        objects = render({"monitoring": wanted, "networkPolicy": {"monitoring": [PROMETHEUS]}},
+                         "--namespace=ns", release="quorum-a")
         monitor = objects["PodMonitor", "quorum-a"]
         rules = objects["PrometheusRule", "quorum-a"]
         dashboard = objects["ConfigMap", "quorum-a-dashboard"]
@@ -230,13 +167,10 @@ class ChartTest(unittest.TestCase):
         for found in (monitor, rules, dashboard):
             self.assertEqual(found["metadata"]["labels"]["release"], "p")
 
-    def test_immutable_fields_are_those_of_13b958d(self) -> None:
-        with tarfile.open(Path(__file__).with_name("manifests-13b958d.tar.gz")) as archive:
-            files = filter(None, map(archive.extractfile, archive))
-            old = by_name("---\n".join(file.read().decode() for file in files))
-        # The apiserver has added these. Argo CD needs them in the manifest.
-        (claim,) = old["StatefulSet", "quorum"]["spec"]["volumeClaimTemplates"]
-        claim.update(apiVersion="v1", kind="PersistentVolumeClaim")
+    def test_immutable_fields_are_those_of_the_last_release(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            files = manual.unpack_last_release(Path(folder)).glob("kubernetes/*.yaml")
+            old = by_name("---\n".join(file.read_text() for file in files))
         for values in ({}, EVERYTHING | {"profile": "small", "commonLabels": {"team": "a"}}):
             new = render(values)
             for key, fields in {
@@ -265,7 +199,7 @@ class ChartTest(unittest.TestCase):
         values = EVERYTHING | shared | {"commonLabels": {"team": "a"},
                                         "image": {"repository": "localhost:5000/q", "tag": "1"}}
         found = pods(render(values) | render(values | {"recovery": True}))
-        self.assertEqual(len(found), 10)
+        self.assertEqual(len(found), 11)
         for pod in found.values():
             self.assertEqual({name: pod["spec"][name] for name in shared}, shared)
             self.assertEqual(pod["metadata"]["labels"]["team"], "a")
@@ -299,13 +233,13 @@ class ChartTest(unittest.TestCase):
                               [{"weight": 100, "podAffinityTerm": term}]})
 
     def test_only_a_founder_with_a_mark_gets_a_token(self) -> None:
-        spec = node_pod({})["spec"]
+        spec = node_pod(PLAIN)["spec"]
         self.assertEqual([[mount["name"] for mount in container["volumeMounts"]]
                           for container in spec["initContainers"] + spec["containers"]],
                          [["data", "account"], ["data"]])
         for values in ({"founding": "never"}, {"mark": {"enabled": False}}):
-            self.assertNotIn("volumes", node_pod(values)["spec"])
-            self.assertNotIn("Role", [kind for kind, _ in render(values)])
+            self.assertNotIn("volumes", node_pod(values | PLAIN)["spec"])
+            self.assertNotIn("Role", [kind for kind, _ in render(values | PLAIN)])
 
     def test_scaling_leaves_the_pods_as_they_are(self) -> None:
         self.assertEqual(node_pod({"replicas": 3}), node_pod({"replicas": 7}))
@@ -313,7 +247,8 @@ class ChartTest(unittest.TestCase):
     def test_on_delete_changes_only_the_strategy_and_so_restarts_no_pod(self) -> None:
         wanted = render(EVERYTHING)
         spec = wanted["StatefulSet", "quorum"]["spec"]
-        self.assertEqual(spec["updateStrategy"], {"type": "RollingUpdate"})
+        self.assertEqual(spec["updateStrategy"],
+                         {"type": "RollingUpdate", "rollingUpdate": {"partition": 0}})
         spec["updateStrategy"] = {"type": "OnDelete"}
         self.assertEqual(render(EVERYTHING | {"updateStrategy": "OnDelete"}), wanted)
 
@@ -334,7 +269,7 @@ class ChartTest(unittest.TestCase):
                              given.get("activeDeadlineSeconds"))
 
     def test_a_changed_job_has_a_new_name(self) -> None:
-        first = {"topics": [{"name": "a"}]}
+        first = PLAIN | {"topics": [{"name": "a"}]}
         for change in ({"topics": [{"name": "b"}]}, {"image": {"tag": "9"}},
                        {"commonLabels": {"a": "b"}}):
             self.assertEqual(len(jobs(first) | jobs(first | change)), 2, change)
@@ -383,15 +318,15 @@ class ServicesTest(unittest.TestCase):
                               if spec.get("publishNotReadyAddresses")}, wanted | {"quorum-peers"})
 
     def test_jobs_find_unready_pods_and_the_test_takes_the_way_of_clients(self) -> None:
-        for (kind, name), pod in pods(render(EVERYTHING)).items():
+        for (kind, name), pod in pods(render(EVERYTHING | PLAIN)).items():
             if kind != "StatefulSet":
                 address = "quorum:7101" if name == "quorum-test" else "quorum-peers:7101"
                 self.assertIn({"name": "QUORUM_BOOTSTRAP", "value": address},
                               pod["spec"]["containers"][0]["env"])
 
     def test_a_mesh_finds_each_port_of_a_node_as_tcp(self) -> None:
-        for values, of_clients in (({}, "kubernetes.io/h2c"), ({"tls": SECRET}, "tcp"),
-                                   ({"service": {"tcp": True}}, "tcp")):
+        for values, of_clients in ((PLAIN, "kubernetes.io/h2c"), ({}, "tcp"),
+                                   (PLAIN | {"service": {"tcp": True}}, "tcp")):
             (node,) = node_pod(values)["spec"]["containers"]
             self.assertEqual(
                 {name: {port["port"]: port["appProtocol"] for port in spec["ports"]}
@@ -411,7 +346,7 @@ class TuningTest(unittest.TestCase):
         for value, name, path in ((None, "readiness", "/readyz"),
                                   ("connected", "connected", "/readyz/connected")):
             plain, secured = (node_pod({"readiness": value, "tls": tls})["spec"]["containers"][0]
-                              for tls in ({}, SECRET))
+                              for tls in (NO_TLS, SECRET))
             self.assertEqual(plain["readinessProbe"]["grpc"]["service"], name)
             self.assertEqual(secured["readinessProbe"]["httpGet"]["path"], path)
 
@@ -446,102 +381,18 @@ class TuningTest(unittest.TestCase):
 
     def test_a_running_cluster_cannot_skip_a_step(self) -> None:
         zones, by_hand = {"tuning": "zones"}, {"extraFlags": ["--fetch_timeout_ms=1000"]}
-        # Helm gets this far only if the chart has rendered. The mock cannot validate objects.
-        accepted = "unable to build kubernetes objects from release manifest"
         for old, new, error in (
             ({}, zones, "2000 to 600 ms"),
             (zones, {"tuning": "regions"}, "600 to 2000 ms"),
-            ({}, {"tls": SECRET}, "from none to all"),
-            ({}, {"tuning": "halved"}, accepted),
-            ({"tuning": "halved"}, zones, accepted),
-            (zones, zones, accepted),
-            (by_hand, zones, accepted),
-            (zones, by_hand, accepted),
-            ({"replicas": 1}, zones | {"replicas": 1}, accepted),
+            (PLAIN, {"tls": SECRET}, "from none to all"),
+            ({}, {"tuning": "halved"}, ACCEPTED),
+            ({"tuning": "halved"}, zones, ACCEPTED),
+            (zones, zones, ACCEPTED),
+            (by_hand, zones, ACCEPTED),
+            (zones, by_hand, ACCEPTED),
+            ({"replicas": 1}, zones | {"replicas": 1}, ACCEPTED),
         ):
             self.assertIn(error, upgrade(old, new).stderr, (old, new))
-
-
-class TlsTest(unittest.TestCase):
-    def holders(self, values: object) -> set[str]:
-        """The middle names of the pods that mount the key."""
-        return {f"{name}-node".split("-")[1] for (_, name), pod in pods(render(values)).items()
-                if any("secret" in volume for volume in pod["spec"].get("volumes", []))}
-
-    def test_only_pods_that_call_a_node_get_the_key(self) -> None:
-        self.assertEqual(self.holders(EVERYTHING), set())
-        self.assertEqual(self.holders(EVERYTHING | {"tls": SECRET}),
-                         {"node", "topics", "backup", "restore", "resize", "test"})
-        self.assertEqual(self.holders({"tls": SECRET, "recovery": True}), {"node", "test"})
-
-    def test_the_hook_of_the_first_step_reaches_nodes_without_tls(self) -> None:
-        first = render({"tls": {"certManager": True, "mode": "accept", "access": "audit"}})
-        self.assertEqual(first["Job", "quorum-resize"], render({})["Job", "quorum-resize"])
-
-    def test_only_the_hook_starts_before_its_secret(self) -> None:
-        found = pods(render(EVERYTHING | {"tls": SECRET}))
-        self.assertEqual({name for (_, name), pod in found.items()
-                          for volume in pod["spec"].get("volumes", [])
-                          if volume.get("secret", {}).get("optional")}, {"quorum-resize"})
-
-    def test_a_node_fetches_the_keys_of_kubernetes_with_its_token(self) -> None:
-        for founding in ("auto", "never"):
-            spec = node_pod({"tls": SECRET | OWN_JWT, "founding": founding})["spec"]
-            (node,) = spec["containers"]
-            self.assertEqual([flag for flag in node["args"] if "jwt" in flag], [
-                "--jwt-kube-api=https://kubernetes.default.svc:443",
-                "--jwt-issuer=https://kubernetes.default.svc", "--jwt-audience=quorum"])
-            self.assertIn("account", [mount["name"] for mount in node["volumeMounts"]])
-            self.assertIn("account", [volume["name"] for volume in spec["volumes"]])
-        (node,) = node_pod({"tls": SECRET | JWT})["spec"]["containers"]
-        self.assertNotIn("account", [mount["name"] for mount in node["volumeMounts"]])
-
-    def test_nodes_and_tools_expect_the_same_peer_name(self) -> None:
-        names = ["spiffe://corp/ns/a/sa/quorum", "old.corp"]
-        found = pods(render(EVERYTHING | {"tls": SECRET | {"peerNames": names}}))
-        (node,) = found["StatefulSet", "quorum"]["spec"]["containers"]
-        self.assertIn("--peer-names=" + ",".join(names), node["args"])
-        self.assertEqual({variable["value"] for pod in found.values()
-                          for variable in pod["spec"]["containers"][0]["env"]
-                          if variable["name"] == "QUORUM_TLS_SERVER_NAME"}, {names[0]})
-
-    def test_a_further_volume_reaches_the_node(self) -> None:
-        volume = {"name": "public", "secret": {"secretName": "public"}}
-        mount = {"name": "public", "mountPath": "/etc/public"}
-        for values in ({"tls": SECRET}, {"founding": "never"}):
-            pod = node_pod(values | {"extraVolumes": [volume], "extraVolumeMounts": [mount]})
-            self.assertIn(volume, pod["spec"]["volumes"])
-            self.assertIn(mount, pod["spec"]["containers"][0]["volumeMounts"])
-
-    def test_the_notes_recommend_the_network_policy(self) -> None:
-        for enabled in (False, True):
-            notes = helm("install", "--dry-run=client", "quorum",
-                         values={"tls": SECRET, "networkPolicy": {"enabled": enabled}})
-            self.assertEqual(notes.returncode, 0, notes.stderr)
-            self.assertEqual("Set networkPolicy.enabled" in notes.stdout, not enabled)
-
-    def test_clients_do_not_reach_the_peer_port(self) -> None:
-        policy = {"enabled": True, "monitoring": [{"podSelector": {}}]}
-        rules = render({"tls": SECRET, "networkPolicy": policy})["NetworkPolicy", "quorum"]
-        self.assertEqual([[port["port"] for port in rule["ports"]]
-                          for rule in rules["spec"]["ingress"]],
-                         [[7101, 7201, 7301], [7101], [7201]])
-
-    def test_cert_manager_makes_the_secret_and_the_name_that_the_pods_expect(self) -> None:
-        objects = render({"tls": {"certManager": True}, "clusterId": "a:b/c"})
-        pod = pods(objects)["StatefulSet", "quorum"]["spec"]
-        secret = pod["volumes"][0]["secret"]["secretName"]
-        by_secret = {found["spec"]["secretName"]: found["spec"]
-                     for (kind, _), found in objects.items() if kind == "Certificate"}
-        node = by_secret[secret]
-        self.assertEqual(node["uris"], ["urn:quorum:a%3Ab%2Fc:nodes"])
-        self.assertIn({"name": "QUORUM_TLS_SERVER_NAME", "value": node["uris"][0]},
-                      pod["containers"][0]["env"])
-        self.assertIn("quorum", node["dnsNames"])
-        self.assertLessEqual({"server auth", "client auth"}, set(node["usages"]))
-        ca = by_secret[objects["Issuer", node["issuerRef"]["name"]]["spec"]["ca"]["secretName"]]
-        self.assertEqual([ca["isCA"], ca["privateKey"]["rotationPolicy"]], [True, "Never"])
-        self.assertEqual(objects["Issuer", ca["issuerRef"]["name"]]["spec"], {"selfSigned": {}})
 
 
 class HistoryTest(unittest.TestCase):

@@ -16,7 +16,8 @@ PERIOD_SECONDS = 0.05
 def start_client(space: Namespace, service: str) -> None:
     """The pod `client` has the image and the rights of the chart's test, and only waits."""
     pod = yaml.safe_load(space.run(
-        "helm template quorum deploy/chart --show-only templates/tests/status.yaml"))
+        "helm template quorum deploy/chart --set tls.generate=false "
+        "--show-only templates/tests/status.yaml"))
     pod["metadata"] = {"name": "client"}
     pod["spec"]["containers"][0] |= {
         "command": ["quorumd", "idle"],

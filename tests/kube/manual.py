@@ -2,6 +2,7 @@
 
 import dataclasses
 import re
+import tarfile
 from pathlib import Path
 from typing import Any
 
@@ -9,6 +10,8 @@ import yaml
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = (ROOT / "deploy/README.md").read_text()
+# The values of a cluster without TLS.
+PLAIN = {"tls": {"generate": False}}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -30,6 +33,14 @@ def blocks() -> dict[tuple[str, int], Block]:
                 "\n".join(line for line in lines if not line.startswith("# ")),
                 tuple(line[2:] for line in lines if line.startswith("# ")))
     return found
+
+
+def unpack_last_release(folder: Path) -> Path:
+    """Returns the folder `deploy` of the last release."""
+    (path,) = ROOT.glob("tests/releases/*/source.tar.gz")
+    with tarfile.open(path) as archive:
+        archive.extractall(folder, [file for file in archive if file.name.startswith("deploy/")])
+    return folder / "deploy"
 
 
 def example_values() -> dict[str, Any]:

@@ -9,16 +9,20 @@ import tempfile
 from pathlib import Path
 
 import manual
-from stories import bad_pod, disasters, keys, old_manifests, outage, routine, secure, trial
+from stories import (bad_pod, disasters, keys, manifests, outage, routine, secure, standard, trial,
+                     upgrade)
 from story import Story
 
 STORIES = {
     "routine": routine.tell,
+    "standard": standard.tell,
     "disasters": disasters.tell,
     "secure": secure.tell,
     "trial": trial.tell,
-    "apply": old_manifests.tell_apply,
-    "adopt": old_manifests.tell_adoption,
+    "upgrade": upgrade.tell,
+    "manifests": manifests.tell_new,
+    "apply": manifests.tell_apply,
+    "adopt": manifests.tell_adoption,
     "outage": outage.tell_plain,
     "outage-tls": outage.tell_secured,
     "bad-pod": bad_pod.tell_plain,

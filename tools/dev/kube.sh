@@ -12,8 +12,8 @@ source "${QUORUM_ROOT}/tests/kube/cluster/obstacles.bash"
 
 usage() {
   cat <<'TEXT'
-usage: ./dev kube [--image=FILE | --build] [--dns-cache=SECONDS] [--old-programs=DIR]
-                  [--quick | --story=NAME...] [-- COMMAND...]
+usage: ./dev kube [--image=FILE | --build] [--dns-cache=SECONDS] [--quick | --story=NAME...]
+                  [-- COMMAND...]
 
 Starts a Kubernetes of one machine in namespaces of its own, installs the chart, and walks through
 the life of a cluster while a pod writes and reads. It needs root, cgroup v1 and apt.
@@ -22,10 +22,10 @@ Without them, as on cgroup v2, only the rendered chart is tested, and --story or
   --image=FILE         the image; default: that of ./dev release in dist/, or else as with --build
   --build              build the programs of this tree, and make an image of them
   --dns-cache=SECONDS  how long the cluster's DNS caches answers (default: 0)
-  --old-programs=DIR   run the manifests of 0.1.0 with the quorumd and quorumctl of DIR
   --quick              only the rendered chart and the story routine
-  --story=NAME         only this story: routine, disasters, secure, trial, apply, adopt, outage,
-                       outage-tls, bad-pod, bad-pod-tls or keys; may be repeated
+  --story=NAME         only this story: routine, standard, disasters, secure, trial, upgrade,
+                       manifests, apply, adopt, outage, outage-tls, bad-pod, bad-pod-tls or keys;
+                       may be repeated
   -- COMMAND...        run this in place of the tests, with kubectl and helm; for example: -- bash
 TEXT
 }
@@ -36,17 +36,16 @@ refuse() {
   exit 2
 }
 
-image="" build=false dns_cache=0 old="" quick=() stories=() command=()
+image="" build=false dns_cache=0 quick=() stories=() command=()
 while (($#)); do
   case "$1" in
     --image=?*) image="$(cd "${caller}" && realpath -m -- "${1#*=}")" ;;
     --build) build=true ;;
     --quick) quick=(--quick) ;;
     --dns-cache=*) dns_cache="${1#*=}" ;;
-    --old-programs=?*) old="$(cd "${caller}" && realpath -m -- "${1#*=}")" ;;
     --story=routine | --story=disasters | --story=secure | --story=trial | --story=apply | \
       --story=adopt | --story=outage | --story=outage-tls | --story=bad-pod | \
-      --story=bad-pod-tls | --story=keys)
+      --story=bad-pod-tls | --story=keys | --story=standard | --story=upgrade | --story=manifests)
       stories+=("${1#*=}")
       ;;
     --) command=("${@:2}") && break ;;
@@ -59,8 +58,6 @@ done
 [[ -z "${image}" || -f "${image}" ]] || refuse "--image=${image} is not a file"
 [[ -z "${image}" ]] || ! "${build}" || refuse "--image and --build exclude each other"
 ((${#quick[@]} == 0 || ${#stories[@]} == 0)) || refuse "--quick and --story exclude each other"
-[[ -z "${old}" || (-x "${old}/quorumd" && -x "${old}/quorumctl") ]] ||
-  refuse "--old-programs=${old} does not have quorumd and quorumctl"
 
 scratch="$(mktemp -d)"
 trap 'rm -rf "${scratch}"' EXIT
@@ -79,24 +76,26 @@ choose_image() {
     --quorumctl=bazel-bin/client/quorumctl/quorumctl "--out=${image}"
 }
 
-# The manual runs quorumctl on the user's machine too. The old manifests run scripts in their pods.
-derive_from_image() {
-  local root="${scratch}/old" program
-  mkdir -m 755 "${root}"
-  unpack_image "${image}" "${root}/image" || die "${image} is not an image of ./dev release"
-  launcher_of "${root}/image" quorumctl | install -D /dev/stdin "${scratch}/bin/quorumctl"
+# The manual runs quorumctl on the user's machine too.
+take_quorumctl() {
+  unpack_image "${image}" "${scratch}/image" || die "${image} is not an image of ./dev release"
+  launcher_of "${scratch}/image" quorumctl | install -D /dev/stdin "${scratch}/bin/quorumctl"
   PATH="${scratch}/bin:${PATH}"
   echo "dev: the image has $(quorumctl --version)" >&2
-  add_programs "${root}" sh bash cat cut getent sed sleep sort timeout
-  if [[ -n "${old}" ]]; then
-    add_programs "${root}" "${old}/quorumd" "${old}/quorumctl"
-  else
-    cp -a "${root}"/image/{etc,tmp,var} "${root}/"
-    for program in quorumd quorumctl; do
-      launcher_of /image "${program}" | install -D /dev/stdin "${root}/usr/local/bin/${program}"
-    done
-  fi
+}
+
+# Adds an image of the last release, if a story begins with that. Its programs may need a build.
+add_last_release() {
+  local root="${scratch}/old" recorded=(tests/releases/*/source.tar.gz) programs version
+  [[ " ${stories[*]:-apply} " =~ \ (upgrade|apply|adopt|outage|outage-tls)\  ]] || return 0
+  ((${#quick[@]} == 0)) || return 0
+  programs="$(tools/dev/programs_of.sh "$(basename "${recorded[0]%/*}")")"
+  version="$("${programs}/quorumd" --version | cut -d' ' -f2)"
+  install -d "${root}" "${root}/usr"
+  cp -a "${scratch}"/image/{etc,tmp,var} "${root}/"
+  cp -a "${programs}" "${root}/usr/local"
   pack_image localhost/old:1 "${root}" '["quorumd"]' >"${scratch}/old.tar"
+  images+=("docker.io/library/quorum:${version}=${scratch}/old.tar")
 }
 
 use helm python
@@ -113,16 +112,16 @@ if [[ -n "${reason}" ]]; then
 fi
 runtime="$(tools/install/container_runtime.sh)"
 PATH="${runtime}:${PATH}"
-use kubernetes python
+use kubernetes grpcurl python
 install_packages iproute2 libseccomp2
 choose_image
-derive_from_image
-# The images get the names that the chart and the old manifests use by default.
+take_quorumctl
+# The images get the names that the charts use by default.
 version="$(sed -n 's/^appVersion: "\(.*\)"$/\1/p' deploy/chart/Chart.yaml)"
+images=("docker.io/library/quorum:${version}=${image}")
+add_last_release
 # The death signal makes run.sh remove the cluster if only this script is stopped.
-cluster=(setpriv --pdeathsig TERM tests/kube/cluster/run.sh "${dns_cache}"
-  "docker.io/library/quorum:${version}=${image}"
-  "docker.io/library/quorum:latest=${scratch}/old.tar" --)
+cluster=(setpriv --pdeathsig TERM tests/kube/cluster/run.sh "${dns_cache}" "${images[@]}" --)
 if ((${#command[@]})); then
   "${cluster[@]}" "${command[@]}"
 else

@@ -48,7 +48,7 @@
   {{- if regexMatch "^--(data-dir|cluster-id|node-id|(listen|http|advertised)-address)(=|$)" (replace "_" "-" $flag) -}}
     {{- fail (printf "extraFlags[%d]: the chart sets this flag itself; remove %s" $place $flag) -}}
   {{- end -}}
-  {{- if regexMatch "^--(tls-(dir|mode)|access|peer-(names|(listen|advertised)-address)|jwt-(keys-file|kube-api|issuer|audience))(=|$)" (replace "_" "-" $flag) -}}
+  {{- if regexMatch "^--(insecure|tls-(dir|mode)|access|peer-(names|(listen|advertised)-address)|jwt-(keys-file|kube-api|issuer|audience))(=|$)" (replace "_" "-" $flag) -}}
     {{- fail (printf "extraFlags[%d]: the values below tls decide this flag; remove %s" $place $flag) -}}
   {{- end -}}
 {{- end -}}

@@ -45,7 +45,7 @@ all pods at each scaling.
   volumeMounts:
     - {name: data, mountPath: /var/lib/quorum}
     {{- if include "quorum.marks" . }}
-    - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+    {{- include "quorum.accountMount" . | nindent 4 }}
     {{- end }}
 {{- end }}
 
@@ -62,6 +62,8 @@ all pods at each scaling.
     - --rack=$(RACK)
     {{- if include "quorum.tlsSecret" . }}
     {{- include "quorum.tlsFlags" . | nindent 4 }}
+    {{- else }}
+    - --insecure
     {{- end }}
     {{- if eq .Values.profile "small" }}
     - --shards=1
@@ -118,8 +120,8 @@ all pods at each scaling.
     {{- if .Values.tls.jwt.keysConfigMap }}
     - {name: jwt, mountPath: /etc/quorum-jwt, readOnly: true}
     {{- end }}
-    {{- if .Values.tls.jwt.kubernetes }}
-    - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+    {{- if include "quorum.kubeJwt" . }}
+    {{- include "quorum.accountMount" . | nindent 4 }}
     {{- end }}
     {{- with .Values.extraVolumeMounts }}
     {{- toYaml . | nindent 4 }}

@@ -60,6 +60,23 @@ limits: {memory: 1Gi}
 {{- end -}}
 {{- end }}
 
+{{/* The files with which a container calls the apiserver as the pod's service account. */}}
+{{- define "quorum.accountVolume" -}}
+- name: account
+  projected:
+    sources:
+      - serviceAccountToken: {path: token}
+      - configMap:
+          name: kube-root-ca.crt
+          items: [{key: ca.crt, path: ca.crt}]
+      - downwardAPI:
+          items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]
+{{- end }}
+
+{{- define "quorum.accountMount" -}}
+- {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+{{- end }}
+
 {{/*
 The spec of a pod that runs one command. Takes a dict:
   root      the context of the chart
@@ -67,6 +84,7 @@ The spec of a pod that runs one command. Takes a dict:
   service   optional: the Service at which quorumctl finds the nodes; default: that of all pods
   volume    optional: the source of a volume, which the pod has at `path`
   resources optional: in YAML; default: jobResources
+  account   optional: the service account as which the command calls the apiserver
   offline   optional: the command calls no node, so the pod gets no key
   early     optional: the pod may start before the Secret exists, as a hook does in the first sync of Argo CD
 */}}
@@ -76,6 +94,9 @@ The spec of a pod that runs one command. Takes a dict:
 affinity:
   {{- include "quorum.nodeAffinity" .root | nindent 2 }}
 restartPolicy: Never
+{{- with .account }}
+serviceAccountName: {{ . }}
+{{- end }}
 containers:
   - name: {{ first .command }}
     command: {{ toJson .command }}
@@ -83,12 +104,19 @@ containers:
     env:
       - name: QUORUM_BOOTSTRAP
         value: {{ .service | default (printf "%s-peers" (include "quorum.name" .root)) }}:{{ include "quorum.dialPort" .root }}
+      {{- if .account }}
+      - name: NAMESPACE
+        valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+      {{- end }}
       {{- if $tls }}
       {{- include "quorum.callAsNode" .root | nindent 6 }}
       {{- end }}
     resources: {{- .resources | default (toYaml .root.Values.jobResources) | nindent 6 }}
-{{- if or .volume $tls }}
+{{- if or .volume .account $tls }}
     volumeMounts:
+      {{- if .account }}
+      {{- include "quorum.accountMount" . | nindent 6 }}
+      {{- end }}
       {{- if .volume }}
       - {name: files, mountPath: {{ .path }}}
       {{- end }}
@@ -96,6 +124,9 @@ containers:
       {{- include "quorum.tlsMount" .root | nindent 6 }}
       {{- end }}
 volumes:
+  {{- if .account }}
+  {{- include "quorum.accountVolume" . | nindent 2 }}
+  {{- end }}
   {{- with .volume }}
   - name: files
     {{- toYaml . | nindent 4 }}

@@ -1,6 +1,30 @@
+{{/*
+Not empty if the Job of issuer.yaml makes the certificate. tls.generate is absent after
+--reuse-values from 0.9.0, which keeps such a release as it is.
+*/}}
+{{- define "quorum.generates" -}}
+{{ if and .Values.tls.generate (not (or .Values.tls.secretName .Values.tls.certManager)) }}true{{ end }}
+{{- end }}
+
 {{/* The name of the Secret with the nodes' certificate. Empty without TLS. */}}
 {{- define "quorum.tlsSecret" -}}
-{{ .Values.tls.certManager | ternary (printf "%s-tls" (include "quorum.name" .)) .Values.tls.secretName }}
+{{ if or .Values.tls.certManager (include "quorum.generates" .) }}{{ include "quorum.name" . }}-tls{{ else }}{{ .Values.tls.secretName }}{{ end }}
+{{- end }}
+
+{{/* Not empty if the nodes accept the tokens of service accounts. */}}
+{{- define "quorum.kubeJwt" -}}
+{{- $wanted := toString .Values.tls.jwt.kubernetes -}}
+{{ if or (eq $wanted "true") (and (eq $wanted "auto") (include "quorum.generates" .) (not .Values.tls.jwt.keysConfigMap)) }}true{{ end }}
+{{- end }}
+
+{{/* Not empty if the NetworkPolicy is on only because the certificate is generated. */}}
+{{- define "quorum.defaultPolicy" -}}
+{{ if and (eq (toString .Values.networkPolicy.enabled) "auto") (include "quorum.generates" .) }}true{{ end }}
+{{- end }}
+
+{{/* Not empty if there is a NetworkPolicy. */}}
+{{- define "quorum.hasPolicy" -}}
+{{ if or (eq (toString .Values.networkPolicy.enabled) "true") (include "quorum.defaultPolicy" .) }}true{{ end }}
 {{- end }}
 
 {{/* The name that identifies the certificate which all nodes share. */}}
@@ -30,13 +54,15 @@ pods without TLS still run beside them, and the hook runs before the first pod h
 - {{ printf "--peer-names=%s" (join "," .) | quote }}
 {{- end }}
 {{- with .Values.tls.jwt }}
-{{- if .kubernetes }}
+{{- if include "quorum.kubeJwt" $ }}
 - --jwt-kube-api={{ $.Values.mark.apiServer }}
 {{- else if .keysConfigMap }}
 - --jwt-keys-file=/etc/quorum-jwt/jwks.json
 {{- end }}
 {{- if .issuer }}
 - {{ printf "--jwt-issuer=%s" .issuer | quote }}
+{{- end }}
+{{- if or (include "quorum.kubeJwt" $) .keysConfigMap }}
 - {{ printf "--jwt-audience=%s" (.audience | default (include "quorum.name" $)) | quote }}
 {{- end }}
 {{- end }}
@@ -67,33 +93,33 @@ pods without TLS still run beside them, and the hook runs before the first pod h
 
 {{- define "quorum.checkTls" -}}
 {{- $tls := .Values.tls -}}
+{{- $kubeJwt := include "quorum.kubeJwt" . -}}
 {{- if and $tls.certManager $tls.secretName -}}
   {{- fail "tls.secretName: cert-manager makes the Secret itself; remove this value or tls.certManager" -}}
 {{- end -}}
 {{- if not (include "quorum.tlsSecret" .) -}}
-  {{- range $value, $set := dict "mode" (ne $tls.mode "all") "access" (ne $tls.access "enforce") "admins" $tls.admins "peerNames" $tls.peerNames "jwt.kubernetes" $tls.jwt.kubernetes "jwt.keysConfigMap" $tls.jwt.keysConfigMap -}}
+  {{- range $value, $set := dict "mode" (ne $tls.mode "all") "access" (ne $tls.access "enforce") "admins" $tls.admins "peerNames" $tls.peerNames "jwt.kubernetes" $kubeJwt "jwt.keysConfigMap" $tls.jwt.keysConfigMap -}}
     {{- if $set -}}
-      {{- fail (printf "tls.%s: this value needs TLS; set tls.secretName or tls.certManager" $value) -}}
+      {{- fail (printf "tls.%s: this value needs TLS; set tls.generate, tls.secretName or tls.certManager" $value) -}}
     {{- end -}}
   {{- end -}}
 {{- end -}}
 {{- if and (has $tls.mode (list "accept" "dial")) (ne $tls.access "audit") -}}
   {{- fail (printf "tls.access: the mode %s cannot authenticate nodes; set tls.access=audit" $tls.mode) -}}
 {{- end -}}
-{{- if and $tls.certManager $tls.peerNames -}}
-  {{- fail "tls.peerNames: the Certificate of tls.certManager has the default name; make your own, and set tls.secretName" -}}
+{{- if and $tls.peerNames (not $tls.secretName) -}}
+  {{- fail "tls.peerNames: the certificate of tls.generate or tls.certManager has the default name; make your own, and set tls.secretName" -}}
 {{- end -}}
 {{- if contains "{id}" (include "quorum.nodeName" .) -}}
   {{- fail "tls.peerNames: all pods share one certificate, so the first name cannot have {id}" -}}
 {{- end -}}
-{{- if and $tls.jwt.kubernetes $tls.jwt.keysConfigMap -}}
+{{- if and $kubeJwt $tls.jwt.keysConfigMap -}}
   {{- fail "tls.jwt.keysConfigMap: the nodes take one issuer; remove this value or tls.jwt.kubernetes" -}}
 {{- end -}}
-{{- $keys := or $tls.jwt.kubernetes $tls.jwt.keysConfigMap -}}
-{{- if and $keys (not $tls.jwt.issuer) -}}
-  {{- fail "tls.jwt.issuer: the keys need their issuer; `kubectl get --raw /.well-known/openid-configuration` shows that of service accounts" -}}
+{{- if and $tls.jwt.keysConfigMap (not $tls.jwt.issuer) -}}
+  {{- fail "tls.jwt.issuer: the keys of tls.jwt.keysConfigMap need their issuer" -}}
 {{- end -}}
-{{- if and (or $tls.jwt.issuer $tls.jwt.audience) (not $keys) -}}
+{{- if and (or $tls.jwt.issuer $tls.jwt.audience) (not (or $kubeJwt $tls.jwt.keysConfigMap)) -}}
   {{- fail "tls.jwt.keysConfigMap: no token can be verified without keys; name a ConfigMap with jwks.json, or set tls.jwt.kubernetes" -}}
 {{- end -}}
 {{- include "quorum.checkTlsStep" . -}}
@@ -104,16 +130,27 @@ Only nodes of neighbouring modes work together. `lookup` finds nothing under `he
 Argo CD, so this check may refuse an upgrade, but must never change an object.
 */}}
 {{- define "quorum.checkTlsStep" -}}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorum.name" .) -}}
-  {{- $args := (first .spec.template.spec.containers).args | default list | join " " -}}
+{{- $name := include "quorum.name" . -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- /* The pods outlive their StatefulSet while it is replaced. */ -}}
+{{- with or ($set.spec).template (lookup "v1" "Pod" .Release.Namespace (printf "%s-1" $name)) -}}
+  {{- $args := (first .spec.containers).args | default list | join " " -}}
   {{- $old := regexFind "--tls-mode=[a-z]+" $args | trimPrefix "--tls-mode=" | default "none" -}}
   {{- $new := empty (include "quorum.tlsSecret" $) | ternary "none" $.Values.tls.mode -}}
   {{- $steps := dict "none" 0 "accept" 1 "dial" 2 "peers" 3 "all" 4 -}}
   {{- $distance := sub (get $steps $new) (get $steps $old) -}}
   {{- if and (eq $new "none") (ne $old "none") -}}
-    {{- fail "tls.secretName: a node that has run with TLS does not start without it; keep this value or tls.certManager" -}}
+    {{- fail "tls: a node that has run with TLS does not start without it; keep tls.generate, tls.secretName or tls.certManager" -}}
   {{- end -}}
-  {{- if and (gt (int .spec.replicas) 1) (gt (mul $distance $distance) 1) -}}
+  {{- if include "quorum.generates" $ -}}
+    {{- if and (eq $old "none") (ne $new "accept") -}}
+      {{- fail (printf "tls.generate: the running nodes have no TLS, and going from none to %s would lock their clients out; set tls.generate=false, or begin the migration with tls.mode=accept,tls.access=audit" $new) -}}
+    {{- end -}}
+    {{- if and $set (ne $old "none") (not (dig "metadata" "annotations" "quorum.io/certificate" "" $set)) -}}
+      {{- fail "tls.secretName: the running nodes have a certificate that the chart has not generated; keep this value or tls.certManager" -}}
+    {{- end -}}
+  {{- end -}}
+  {{- if and (gt (int (dig "spec" "replicas" $.Values.replicas $set)) 1) (gt (mul $distance $distance) 1) -}}
     {{- fail (printf "tls.mode: running nodes cannot go from %s to %s at once; upgrade through none, accept, dial, peers and all, one at a time" $old $new) -}}
   {{- end -}}
 {{- end -}}

@@ -5,6 +5,9 @@
 {{- /* The Prometheus operator names the job of a PodMonitor so. */ -}}
 {{- $job := printf "%s/%s" .Release.Namespace $name -}}
 {{- if $wanted.podMonitor }}
+{{- if and (include "quorum.defaultPolicy" .) (not .Values.networkPolicy.monitoring) }}
+  {{- fail "networkPolicy.monitoring: the NetworkPolicy would keep Prometheus from the pods; name its namespace or its pods here" }}
+{{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor

@@ -1,4 +1,5 @@
-{{- if .Values.networkPolicy.enabled -}}
+{{- if include "quorum.hasPolicy" . -}}
+{{- $clients := .Values.networkPolicy.clients -}}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -15,9 +16,18 @@ spec:
         - podSelector: {matchLabels: { {{- include "quorum.selector" . }}}}
         - podSelector: {matchLabels: { {{- include "quorum.toolSelector" . }}}}
     {{- /* A rule with an empty list would admit everybody, so it is left out. */}}
-    {{- with .Values.networkPolicy.clients }}
+    {{- if kindIs "slice" $clients }}
+    {{- with $clients }}
     - ports: [{port: 7101}]
       from: {{- toYaml . | nindent 8 }}
+    {{- end }}
+    {{- else if include "quorum.defaultPolicy" . }}
+    # TLS and ACLs guard this port.
+    - ports: [{port: 7101}]
+    {{- else }}
+    - ports: [{port: 7101}]
+      from:
+        - podSelector: {}
     {{- end }}
     {{- with .Values.networkPolicy.monitoring }}
     - ports: [{port: 7201}]

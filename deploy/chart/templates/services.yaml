@@ -13,7 +13,8 @@ spec:
   publishNotReadyAddresses: true
   selector: {{- include "quorum.selector" . | nindent 4 }}
   ports:
-    - {name: grpc, port: 7101, appProtocol: {{ include "quorum.peersProtocol" . }}}
+    # Nodes dial pod IPs, for which Istio uses mTLS only on the TCP ports of a headless Service.
+    - {name: grpc, port: 7101, appProtocol: tcp}
     - {name: tcp-http, port: 7201, appProtocol: tcp}
     {{- if include "quorum.tlsSecret" . }}
     - {name: peer, port: 7301, appProtocol: tcp}

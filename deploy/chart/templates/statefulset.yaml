@@ -6,6 +6,10 @@ metadata:
   name: {{ $name }}
   {{- include "quorum.namespace" . }}
   labels: {{- include "quorum.labels" . | nindent 4 }}
+  {{- if include "quorum.generates" . }}
+  # The chart reads this at the next upgrade, to refuse an accidental change of the certificate.
+  annotations: {quorum.io/certificate: generated}
+  {{- end }}
 spec:
   serviceName: {{ $name }}-peers
   replicas: {{ ternary 0 (int .Values.replicas) (eq .Values.recovery true) }}
@@ -13,7 +17,14 @@ spec:
   ordinals: {start: 1}
   # A pod becomes ready only with a majority, so no pod may wait for another to be ready.
   podManagementPolicy: Parallel
-  updateStrategy: {type: {{ .Values.updateStrategy | default "RollingUpdate" }}}
+  updateStrategy:
+    {{- if eq (toString .Values.updateStrategy) "OnDelete" }}
+    type: OnDelete
+    {{- else }}
+    type: RollingUpdate
+    # Without this, Kubernetes 1.37 recreates an unready pod from the old template, endlessly.
+    rollingUpdate: {partition: 0}
+    {{- end }}
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels: {{- include "quorum.selector" . | nindent 6 }}
@@ -45,17 +56,9 @@ spec:
         - name: jwt
           configMap: {name: {{ quote . }}, optional: true}
       {{- end }}
-      {{- if or (include "quorum.marks" .) .Values.tls.jwt.kubernetes }}
+      {{- if or (include "quorum.marks" .) (include "quorum.kubeJwt" .) }}
         # The init container gets this token for the marker ConfigMap, the node only for tls.jwt.kubernetes.
-        - name: account
-          projected:
-            sources:
-              - serviceAccountToken: {path: token}
-              - configMap:
-                  name: kube-root-ca.crt
-                  items: [{key: ca.crt, path: ca.crt}]
-              - downwardAPI:
-                  items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]
+        {{- include "quorum.accountVolume" . | nindent 8 }}
       {{- end }}
       {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}

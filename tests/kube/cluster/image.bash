@@ -34,13 +34,3 @@ launcher_of() {
 exec "$1"/lib*/ld-linux-* --library-path "$1/usr/lib64" "$1/usr/local/bin/$2" "\$@"
 END
 }
-
-# add_programs ROOT PROGRAM...: copies programs of this machine to ROOT/bin, with their libraries.
-add_programs() {
-  local root="$1" programs library
-  mapfile -t programs < <(type -P "${@:2}")
-  install -D -t "${root}/bin" "${programs[@]}"
-  for library in $(ldd "${programs[@]}" | awk '/^\t/ { print $2 == "=>" ? $3 : $1 }' | grep ^/); do
-    install -D "${library}" "${root}${library}"
-  done
-}

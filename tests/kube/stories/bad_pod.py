@@ -24,7 +24,8 @@ def tell_plain(story: Story) -> None:
     story.await_turn()
     with story.step("install"):
         write_values(story)
-        story.space.run("helm install quorum deploy/chart -f values.yaml --wait --wait-for-jobs")
+        story.space.run("helm install quorum deploy/chart -f values.yaml --wait --wait-for-jobs "
+                        "--set tls.generate=false")
         start_client(story.space, "quorum")
     survive(story)
 
@@ -35,7 +36,7 @@ def tell_secured(story: Story) -> None:
     with story.step("install"):
         write_values(story)
         space.follow("Make the certificates", namespace=space.name)
-        space.follow("Secure a new cluster")
+        space.follow("Install with your certificate")
         space.follow("Connect a pod with its service account", namespace=space.name)
     survive(story)
 

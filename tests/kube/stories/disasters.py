@@ -12,7 +12,7 @@ from story import Story
 def tell(story: Story) -> None:
     space, nodes = story.space, story.nodes
     with story.step("install"):
-        space.write_values(manual.example_values())
+        space.write_values(manual.example_values() | manual.PLAIN)
         space.follow("Install")
         nodes.await_whole(3)
     story.await_turn()

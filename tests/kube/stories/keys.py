@@ -34,7 +34,7 @@ def tell(story: Story) -> None:
             "key.leases": True}})
         space.write_values(values)
         space.follow("Make the certificates", namespace=space.name)
-        space.follow("Secure a new cluster")
+        space.follow("Install with your certificate")
         nodes.await_whole(3)
     with story.step("a declared topic takes a key with a TTL"):
         nodes.ctl("put live member here --ttl=60s")

@@ -1,15 +1,14 @@
 """After a power cut, the machine of pod 1 stays silent. Clients must reach the other two pods, and
-an update must not stop both. The cluster begins with the chart of 0.6.0, and keeps its image."""
+an update must not stop both. The cluster begins with the last release, which that update
+replaces."""
 
 import time
 
 import manual
-import yaml
 from load import start_client
 from namespace import expect, wait_until
 from story import Story
 
-OLD_CHART = manual.ROOT / "tests/kube/chart-0.6.0.tar.gz"
 CLIENT = "kubectl exec client -- quorumctl"
 UPGRADE = "helm upgrade quorum deploy/chart"
 # A probe that passed for a serving node would let the update go on within a few seconds.
@@ -17,9 +16,8 @@ WATCH_SECONDS = 30
 
 
 def write_values(story: Story) -> None:
-    version = yaml.safe_load((manual.ROOT / "deploy/chart/Chart.yaml").read_text())["appVersion"]
     story.space.write_values(manual.example_values() | {
-        "image": {"tag": version}, "terminationGracePeriodSeconds": 60,
+        "terminationGracePeriodSeconds": 60,
         # The other stories need the cores that the profile would reserve.
         "resources": {"requests": {"cpu": "20m", "memory": "128Mi"}, "limits": {"memory": "512Mi"}},
     })
@@ -27,57 +25,54 @@ def write_values(story: Story) -> None:
 
 def tell_plain(story: Story) -> None:
     story.await_turn()
-    with story.step("install 0.6.0 over Services of kubectl"):
+    with story.step("install the last release"):
         write_values(story)
-        story.space.run(f"""
-            helm template quorum {OLD_CHART} -s templates/services.yaml | kubectl apply -f -
-            helm install quorum {OLD_CHART} -f values.yaml --wait --wait-for-jobs \
-              --take-ownership --force-conflicts""")
+        old = manual.unpack_last_release(story.space.folder / "old")
+        story.space.run(f"helm install quorum {old}/chart -f values.yaml --wait --wait-for-jobs")
         start_client(story.space, "quorum")
-    survive(story, f"{UPGRADE} -f values.yaml")
+    survive(story, f"{UPGRADE} -f values.yaml --set tls.generate=false")
 
 
 def tell_secured(story: Story) -> None:
     space = story.space
     story.await_turn()
-    with story.step("install 0.6.0"):
+    with story.step("install the last release"):
         write_values(story)
+        old = manual.unpack_last_release(space.folder / "old")
         space.follow("Make the certificates", namespace=space.name)
-        install = manual.blocks()["Secure a new cluster", 0].commands
-        space.run(install.replace("deploy/chart", str(OLD_CHART)))
+        install = manual.blocks()["Install with your certificate", 0].commands
+        space.run(install.replace("deploy/chart", f"{old}/chart")
+                  + ",tls.jwt.issuer=https://kubernetes.default.svc")
         space.follow("Connect a pod with its service account", namespace=space.name)
     survive(story, f"{UPGRADE} --reuse-values")
 
 
 def survive(story: Story, upgrade: str) -> None:
     space, nodes = story.space, story.nodes
-    with story.step("a power cut empties the Services of 0.6.0"):
+    with story.step("a power cut: new clients reach the majority"):
         nodes.await_whole(3)
         link = nodes.unplug(1)
         nodes.delete(2, 3, flags="--grace-period=1")
         await_majority(story, 2)
-        wait_until("the Services are empty",
-                   lambda: not listed(story, "quorum") | listed(story, "quorum-any"))
-    before = nodes.uids()
-    with story.step("upgrade: new clients reach the majority"):
-        space.run(upgrade)
-        wait_until("the Service has all pods", lambda: listed(story, "quorum") == {1, 2, 3})
+        wait_until("only the headless Service has all pods", lambda: (
+            listed(story, "quorum"), listed(story, "quorum-any")) == ({1, 2, 3}, set()))
         story.start_load(has_client=True)
         # DNS shuffles the addresses, so some of these clients try the silent pod first.
         for _ in range(8):
             space.run(f"{CLIENT} append orders:1 new")
+    before = nodes.uids()
+    with story.step("an update stops no second voter"):
+        update(story, upgrade)
     with story.step("the Jobs reach the majority"):
         space.run("kubectl wait --for=condition=Complete job --all --timeout=5m")
         space.follow("Back up")
     with story.step("quorum-any gets unready pods on request"):
-        expect(not listed(story, "quorum-any"), "quorum-any has an unready pod")
+        expect(listed(story, "quorum-any") <= nodes.ready(), "quorum-any has an unready pod")
+        template = space.get("statefulset quorum")["spec"]["template"]
         space.follow("Connect clients")
         wait_until("quorum-any has all pods", lambda: listed(story, "quorum-any") == {1, 2, 3})
-        status = space.get("statefulset quorum")["status"]
-        expect(nodes.uids() == before and status["currentRevision"] == status["updateRevision"],
-               "the upgrades have changed the pods")
-    with story.step("an update stops no second voter"):
-        update(story)
+        expect(space.get("statefulset quorum")["spec"]["template"] == template,
+               "the value has changed the pods")
     with story.step("the machine returns, and the update ends"):
         nodes.plug(link)
         wait_until("all pods are replaced", lambda: not before & nodes.uids())
@@ -86,11 +81,11 @@ def survive(story: Story, upgrade: str) -> None:
         story.finish_load()
 
 
-def update(story: Story) -> None:
+def update(story: Story, upgrade: str) -> None:
     """Kubernetes replaces the highest pod in any case. Only its probe then protects pod 2."""
     nodes = story.nodes
     old = {node: pod["metadata"]["uid"] for node, pod in nodes.pods().items()}
-    story.space.run(f"{UPGRADE} --reuse-values --set podAnnotations.changed=once")
+    story.space.run(upgrade)
     wait_until("pod 3 has ended", lambda: old[3] not in nodes.uids())
     await_majority(story, 3)
     time.sleep(WATCH_SECONDS)

@@ -7,7 +7,7 @@ from namespace import expect, wait_until
 from story import Story
 
 QUOTA = "requests.cpu=1,requests.memory=4Gi,limits.memory=8Gi"
-# The hook of 13b958d gave up after 30 s.
+# Longer than the default grace period of Kubernetes.
 HOLD_SECONDS = 35
 
 
@@ -15,7 +15,7 @@ def tell(story: Story) -> None:
     space, nodes = story.space, story.nodes
     with story.step("install under a ResourceQuota"):
         space.run(f"kubectl create quota all --hard={QUOTA}")
-        space.write_values(manual.example_values())
+        space.write_values(manual.example_values() | manual.PLAIN)
         space.follow("Install")
         nodes.await_whole(3)
         space.get("configmap quorum-founded")

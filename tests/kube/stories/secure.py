@@ -1,4 +1,4 @@
-"""A cluster with TLS and grants. The load has only the token of its service account."""
+"""A cluster with the user's own CA. The load has only the token of its service account."""
 
 import socket
 import ssl
@@ -16,7 +16,7 @@ def tell(story: Story) -> None:
     with story.step("install"):
         space.write_values(manual.example_values())
         space.follow("Make the certificates", namespace=space.name)
-        space.follow("Secure a new cluster")
+        space.follow("Install with your certificate")
         nodes.await_whole(3)
     story.await_turn()
     with story.step("a pod calls with the token of its service account"):
@@ -26,7 +26,7 @@ def tell(story: Story) -> None:
         check_grants(story)
     with story.step("helm test, doctor"):
         space.follow("Check the cluster")
-        printed = space.follow("Secure a new cluster", 1)
+        printed = space.follow("Security")
         expect("not checked" not in printed, f"doctor has not asked all nodes:\n{printed}")
     with story.step("renew the certificate"):
         renew(story)
@@ -119,9 +119,9 @@ def migrate(story: Story) -> None:
     space, nodes = story.space, story.nodes
     title = "Secure a running cluster"
     with story.step("refuse to turn TLS on at once"):
-        space.follow("Make the certificates", namespace=space.name)
-        space.refused("helm upgrade quorum deploy/chart --reuse-values "
-                      "--set tls.secretName=quorum-tls", "tls.mode")
+        for value in ("secretName=quorum-tls", "generate=true"):
+            space.refused(f"helm upgrade quorum deploy/chart --reuse-values --set tls.{value}",
+                          "from none to all")
     for place, mode in enumerate(("accept", "dial", "peers")):
         with story.step(f"tls.mode={mode}"):
             space.follow(title, place)

@@ -30,7 +30,8 @@ def tell(story: Story) -> None:
         space.follow("Enlarge the volumes")
         expect(first.uids() == before, "a pod was restarted")
     story.nodes = second = Nodes(space, "one-quorum")
-    upgrade = "helm upgrade --install one deploy/chart -f values.yaml --wait --wait-for-jobs --set"
+    upgrade = ("helm upgrade --install one deploy/chart -f values.yaml --wait --wait-for-jobs "
+               "--set tls.generate=false --set")
     with story.step("a second cluster, of one node"):
         space.run(f"{upgrade} profile=small,replicas=1,topics[0].name=orders")
         second.await_whole(1)

@@ -1,0 +1,111 @@
+# deploy/render.sh has made this file from deploy/chart/templates/issuer.yaml.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: quorum-issuer
+  labels:
+    app.kubernetes.io/name: quorum-tools
+    app.kubernetes.io/instance: "quorum"
+    app.kubernetes.io/part-of: quorum
+automountServiceAccountToken: false
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: quorum-issuer
+  labels:
+    app.kubernetes.io/name: quorum-tools
+    app.kubernetes.io/instance: "quorum"
+    app.kubernetes.io/part-of: quorum
+rules:
+  # Kubernetes cannot limit `create` to one name.
+  - {apiGroups: [""], resources: [secrets, configmaps], verbs: [create]}
+  - {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: [quorum-tls]}
+  - {apiGroups: [""], resources: [configmaps], verbs: [get], resourceNames: [quorum-ca]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: quorum-issuer
+  labels:
+    app.kubernetes.io/name: quorum-tools
+    app.kubernetes.io/instance: "quorum"
+    app.kubernetes.io/part-of: quorum
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: quorum-issuer}
+subjects:
+  - {kind: ServiceAccount, name: quorum-issuer}
+---
+# Creates the Secret with the nodes' certificate, and the ConfigMap with its CA, if they are absent.
+# They are in no manifest, so that no sync and no uninstall changes them.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: quorum-issuer-e673e69c
+  labels:
+    app.kubernetes.io/name: quorum-tools
+    app.kubernetes.io/instance: "quorum"
+    app.kubernetes.io/part-of: quorum
+spec:
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: quorum-tools
+        app.kubernetes.io/instance: "quorum"
+        app.kubernetes.io/part-of: quorum
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      # Keeps the program from being PID 1. Linux drops a SIGTERM that reaches PID 1 before it handles
+      # signals, so a pod deleted while it starts would stay for the whole grace period.
+      shareProcessNamespace: true
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      affinity:
+        # The image is for x86-64. This is no requirement, because an Arm machine may emulate it.
+        nodeAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              preference:
+                matchExpressions: [{key: kubernetes.io/arch, operator: In, values: [amd64]}]
+      restartPolicy: Never
+      serviceAccountName: quorum-issuer
+      containers:
+        - name: quorumctl
+          command: ["quorumctl","certs","secret","quorum-tls","--config-map=quorum-ca","--cluster-id=quorum","--host=quorum.$(NAMESPACE).svc,quorum-any.$(NAMESPACE).svc","--kube-api=https://kubernetes.default.svc:443"]
+          image: quorum:0.10.0
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          terminationMessagePolicy: FallbackToLogsOnError
+          env:
+            - name: QUORUM_BOOTSTRAP
+              value: quorum-peers:7301
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+          resources:
+            limits:
+              cpu: "1"
+              memory: 512Mi
+            requests:
+              cpu: 50m
+              memory: 128Mi
+          volumeMounts:
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+      volumes:
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap:
+                  name: kube-root-ca.crt
+                  items: [{key: ca.crt, path: ca.crt}]
+              - downwardAPI:
+                  items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]
