@@ -67,12 +67,15 @@ class OperationsTest(unittest.TestCase):
 
     def test_three_machines_form_one_cluster(self) -> None:
         page = operations_document.read(os.path.join(operations_document.FOLDER, "install.md"))
-        machine, client = re.findall(r"(?s)```sh\n(.*?)```", page.split("## Three machines")[1])
+        section = page.split("## Three machines")[1]
+        certificates, machine, client = re.findall(r"(?s)```sh\n(.*?)```", section)
         await_free_ports()
         folder = self.enterContext(tempfile.TemporaryDirectory())
         shell = self.enterContext(operations_document.Shell(folder, PROGRAMS))
         shell.run(Block(f"""
-            boot() {{ (node=$1; mkdir $node; cd $node\n{machine}) 2>>machine$1.log & }}
+            {certificates}
+            boot() {{ (node=$1; mkdir $node; cp -r pki/node-$node $node/tls; cd $node
+                       {machine}) 2>>machine$1.log & }}
             for node in 1 2 3; do ip address add 10.0.0.$node/32 dev lo; boot $node; done
             {client}
             for node in 1 2 3; do
