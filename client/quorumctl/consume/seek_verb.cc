@@ -124,7 +124,7 @@ struct SeekGroup : Command {
 std::optional<ExitCode> SeekGroup::CheckInput(const Session& session) const {
   const uint32_t count = topics.input.partition_count();
   if (topic_id.has_value() && *topic_id != topics.input.topic_id()) {
-    return session.Abort(ExitCode::kConditionFailed, What(target) + ": nothing has moved",
+    return session.Abort(ExitCode::kConditionFailed, What(target),
                          absl::StrCat("the topic has the id ", topics.input.topic_id()),
                          "see the positions: " + Look());
   }
@@ -187,8 +187,8 @@ ExitCode SeekGroup::Conclude(Session& session, const std::vector<SeekStep>& step
   }
   if (failed.empty()) {
     if (has_moved) return ExitCode::kDone;
-    return session.Abort(ExitCode::kConditionFailed, What(target) + ": nothing has moved",
-                         steps[0].plan.text, "see the positions: " + Look());
+    return session.Abort(ExitCode::kConditionFailed, What(target), steps[0].plan.text,
+                         "see the positions: " + Look());
   }
   if (failed.size() > 1) {
     session.Warn(absl::StrCat(failed.size(), " partitions have failed, and the first one follows"));
@@ -201,7 +201,7 @@ ExitCode SeekGroup::Conclude(Session& session, const std::vector<SeekStep>& step
   }
   if (step.plan.error.has_value())
     return session.Fail(CallKind::kRead, what, *step.plan.error, Look());
-  return session.Abort(ExitCode::kRefused, what + ": refused", step.plan.text, step.plan.advice);
+  return session.Abort(ExitCode::kRefused, what, step.plan.text, step.plan.advice);
 }
 
 ExitCode SeekGroup::Run(Session& session) {
