@@ -47,8 +47,9 @@ TEST_P(ProducerStopTest, Refusal_KeepsAllLaterAppendsOutAndNoEarlierOne) {
   log_.LetAllArrive();
   const std::string letters = outcomes.Letters();
   const size_t failed = letters.find_first_not_of('C');
-  if (letters.find('U') != std::string::npos) {
-    // A lost attempt hides the refusal of its batch, which may begin with earlier appends.
+  if (letters.find('U') != std::string::npos || seed % 4 == 3) {
+    // A lost attempt hides the refusal of its batch, which may begin with earlier appends. It may
+    // also end a named producer before that batch is judged.
     ASSERT_EQ(seed % 2, 1u) << letters;
     ASSERT_LE(failed, wrong) << letters;
     before.resize(failed);
