@@ -299,9 +299,10 @@ class RestoredTest(ConsumeCase):
         self.assertGreater(int(self.json(f"offsets {self.topic}:0")["leaderEpoch"]), 1000)
         self.carry_over(restored)
         # First the position lies above the end, and then among the new records.
-        for appended in (numbers(1, 2), numbers(3, 30)):
+        for appended, why in ((numbers(1, 2), "the log ends at"), (numbers(3, 30), "RECORDS_LOST")):
             self.append(appended)
-            self.is_gone("RECORDS_LOST", "--repair")
+            self.is_gone(why, "--repair")
+            self.assertIn("RECORDS_LOST", self.lag(10)[0]["reason"])
         self.paste(self.advice())
         self.assertEqual(self.drain(), numbers(1, 30))
 
