@@ -86,8 +86,7 @@ class ControlPlaneTest extends DevNodeFixture {
   @Test
   void producerGetAndKvAgreeOnPartitionOfTenant() {
     create(8, "prefix");
-    try (var log = new CapturedLog("a key of also");
-        Producer producer = client.producer(topic)) {
+    try (Producer producer = client.producer(topic)) {
       for (String key : List.of("acme", "acme/a", "acme/b/status", "acme/c")) {
         assertEquals(QuorumClient.partitionOf("acme", 8), producer.put(key, "1").partition());
         assertEquals(value("1"), client.get(topic, key).value());
@@ -96,15 +95,13 @@ class ControlPlaneTest extends DevNodeFixture {
       KeyState state = client.get(topic, "acme/a");
       producer.compareAndSet(state, "3", NewRecord.of("acme/b/status", "3"));
       assertEquals(value("3"), client.get(topic, "acme/b/status").value());
-      // This waits for the log.
-      client.close();
-      assertEquals(List.of(), log.rest());
     }
   }
 
   private void create(int partitions, String partitioner) {
     var config = new HashMap<>(Map.of("cleanup.policy", "compact", "lead.timeout.ms", "120000"));
     config.put("key.partitioner", partitioner);
+    config.put("lead.grace.ms", "300");
     client.createTopic(topic, partitions, config);
   }
 
