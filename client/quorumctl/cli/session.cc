@@ -49,10 +49,12 @@ std::string OptionAdvice(const Error& error, const std::string& look, const std:
   if (reason == v1::ERROR_REASON_OFFSET_OUT_OF_RANGE && (verb == "tail" || verb == "read")) {
     return "use an offset within the log, or read with --from=earliest: " + look;
   }
-  if (reason == v1::ERROR_REASON_LEADER_NOT_AVAILABLE && (verb == "tail" || verb == "read")) {
-    return "raise --timeout, or start the missing nodes; --stale-ok reads a surviving replica, "
-           "which "
-           "may lack records";
+  // The last attempt may be too short for the answer that there is no leader.
+  const bool may_lack_leader = reason == v1::ERROR_REASON_LEADER_NOT_AVAILABLE ||
+                               error.code == google::rpc::DEADLINE_EXCEEDED;
+  if (may_lack_leader && (verb == "tail" || verb == "read")) {
+    return "raise --timeout, or accept missing records with --stale-ok; see which node is down: " +
+           look;
   }
   // The usual advice, a later time, would leave bad values in place.
   if (reason == v1::ERROR_REASON_HISTORY_COMPACTED && verb == "undo") {

@@ -107,6 +107,8 @@ class BackupBaseTest : public QuorumctlTest {
       return grpc::Status::OK;
     });
     node_.list_offsets.Always([this](auto*, const auto& request, auto* answer) {
+      // Confirms that there is no second partition.
+      if (request.topics(0).partitions_size() > 1) return Unknown();
       answer->add_topics()->set_topic_id(IdOf(request.topics(0).topic()));
       auto* partition = answer->mutable_topics(0)->add_partitions();
       partition->set_partition(0);

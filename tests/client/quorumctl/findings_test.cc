@@ -363,7 +363,7 @@ TEST_F(FindingsTest, NodesWithoutAReportAreUnchecked) {
   FailCall(2, ErrorFromStatus(google::rpc::PERMISSION_DENIED, "", ""));
   Node(3).report.reset();
   Node(3).address.clear();
-  EXPECT_EQ(Found(), (Lines{"unchecked nodes 2", "unchecked nodes 3"}));
+  EXPECT_EQ(Found(), (Lines{"unchecked nodes 3", "unchecked nodes 2"}));
   EXPECT_EQ(Code(), ExitCode::kIncomplete);
   Node(2).entry.set_software_version("0.1.0");
   EXPECT_EQ(First().summary, "the versions differ: 0.1.0 on node 2; 0.2.0 on nodes 1, 3");
