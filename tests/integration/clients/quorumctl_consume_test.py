@@ -210,7 +210,7 @@ class ConsumeTest(ConsumeCase):
         self.refuses(f"consume {self.topic} --group={self.topic} -- true", 5, "input itself")
         for name, options, reason in (("plain", "--partitions=2", "not compacted"),
                                       ("hashed", "--partitions=2 --keys", "key.partitioner"),
-                                      ("small", GROUP, "topic alter small --partitions=2")):
+                                      ("small", GROUP, "--partitions=2 --force -- small")):
             self.ctl(f"topic create {name} {options}")
             self.refuses(f"consume {self.topic} --group={name} --create -- true", 5, reason)
         self.refuses(f"consume hashed --group={self.group} --create -- true", 5, "history.ms")
