@@ -55,7 +55,7 @@ struct ControllerConfig {
   size_t creations_asked_max = 1'000;
   // The highest format level that this node supports. Tests lower it to act as an older program.
   uint32_t format_level_max = kFormatLevelMax;
-  // Below this level the node holds everything back but appends, reads and the level's raise.
+  // Below this level the node makes no change of the catalog but the level's raise.
   uint32_t format_level_min() const { return std::min(kFormatLevelMin, format_level_max); }
   // The lowest segment.bytes that a topic may get, and that of `__metadata`. At least 1.
   uint64_t segment_bytes_min = topics::kSegmentBytesMin;

@@ -40,6 +40,8 @@ bool ShardSettings::IsWorthCompacting() const {
 
 // Followers are told too, so that the next leader goes on.
 void ShardSettings::TellMetadataPolicy() {
+  // A compaction before the raise could forget the producer ids in use (RaiseLevel).
+  if (IsBelowLowestLevel()) return;
   shard::PolicyCall call;
   call.partition = kMetadataPartition;
   call.policy.kind = CleanupPolicy::Kind::kCompact;
@@ -82,10 +84,18 @@ void ShardSettings::NoteSettings(TopicId topic) {
   }
 }
 
+// A catalog that is read again begins at level 0, so the level that was told counts too.
+bool ShardSettings::IsBelowLowestLevel() const {
+  return std::max(catalog_.format_level(), told_.format_level) < config_.format_level_min();
+}
+
 bool ShardSettings::IsHeldBack() const {
-  // A catalog that is read again begins at level 0.
-  return std::max(catalog_.format_level(), told_.format_level) < config_.format_level_min() &&
-         !Planted(Plant::kLevelHoldsNothingBack);
+  if (!IsBelowLowestLevel() || Planted(Plant::kLevelHoldsNothingBack)) return false;
+  const auto is_older = [this](const auto& entry) {
+    return entry.second.format_level < config_.format_level_min();
+  };
+  return !follower_.caught_up() ||
+         std::any_of(catalog_.brokers().begin(), catalog_.brokers().end(), is_older);
 }
 
 void ShardSettings::TellShards() {

@@ -35,12 +35,14 @@ class ShardSettings : CatalogUser {
   MonoTime NextRenewal() const { return renew_at_ > loop_.now ? renew_at_ : kNever; }
   // The format level that every shard has got.
   uint32_t told_level() const { return told_.format_level; }
-  // True until an old cluster has raised its level. The shards then get no policy and no plan, and
-  // so neither compress nor compact. An older node would take a compressed batch for corruption,
-  // and a compaction of the metadata log before the raise could forget the producer ids in use.
+  // True while an old cluster has not raised its level, and an older node is registered, which
+  // would take a compressed batch for corruption. The shards then get no policy and no plan.
+  // Without such a node they must, or a rolling upgrade would wait for replicas that nobody
+  // creates.
   bool IsHeldBack() const;
 
  private:
+  bool IsBelowLowestLevel() const;
   // A catalog that reaches `position` may decide about retention until `until`.
   struct Confirmation {
     Offset position;

@@ -14,8 +14,10 @@
 #include <vector>
 
 #include "service/base/format_level.h"
+#include "service/base/log/record_codec.h"
 #include "service/base/plant.h"
 #include "service/base/plant_testing.h"
+#include "service/controller/catalog/catalog_records.h"
 #include "tests/service/controller/mini_cluster.h"
 
 namespace quorum::controller {
@@ -92,6 +94,32 @@ TEST(LevelsTest, AnAbsentNodeIsLeftOutAndReturnsOnlyWithANewProgram) {
   ASSERT_TRUE(programs.cluster.RunUntil([&] { return !absent.fenced().empty(); }));
   EXPECT_FALSE(absent.refused());
   programs.Update({4}, kFormatLevelMax);
+}
+
+// The last release does not raise a cluster by itself, and goes on creating topics meanwhile.
+TEST(LevelsTest, BelowTheLevelANodeCreatesItsReplicasUnlessAnOlderNodeIsRegistered) {
+  for (const uint32_t registered : {kOld, kFormatLevelMin}) {
+    Programs programs(kOld);
+    MiniCluster& cluster = programs.cluster;
+    programs.Update({4}, kFormatLevelMax);
+    const std::map<NodeId, Broker> brokers = programs.catalog().brokers();
+    for (auto [id, broker] : brokers) {
+      broker.format_level = registered;
+      shard::AppendCall call;
+      call.partition = kMetadataPartition;
+      RecordsBuilder builder;
+      builder.Add(EncodeCatalogRecord(broker));
+      call.draft = builder.Finish(cluster.clock().WallTimeMs());
+      call.deadline = kNever;
+      call.done = [](const shard::AppendResult&) {};
+      ASSERT_TRUE(cluster.Controller()->shard()->Post(std::move(call)));
+    }
+    programs.Settle();
+    const PartitionId id{cluster.Create("meanwhile", 1, 4).topic->id, 0};
+    programs.Settle();
+    EXPECT_EQ(programs.catalog().format_level(), kOld);
+    EXPECT_EQ(cluster.node(4).HasReplica(id), registered == kFormatLevelMin);
+  }
 }
 
 // Returns whether a new leader has compressed, and whether it has compacted, beside an old node.
