@@ -51,7 +51,7 @@ struct LocalReplicas {
   Offset catalog_position;
   // The recoveries from a lost majority that were applied to the directory.
   RecoveryReport recoveries = {};
-  // The format level of the directory. The cluster has committed it at some time.
+  // The format level of the directory.
   uint32_t format_level = 0;
   // The level at which this founder begins a new catalog; 0 on every other directory.
   uint32_t founding_level = 0;

@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
-#include "service/base/format_level.h"
 #include "service/raft/on_resign.h"
 #include "service/shard/router.h"
 

@@ -9,7 +9,6 @@
 #include <variant>
 
 #include "service/base/check.h"
-#include "service/base/format_level.h"
 #include "service/base/overloaded.h"
 #include "service/base/plant.h"
 #include "service/raft/on_timer.h"

@@ -5,7 +5,6 @@
 #include <optional>
 
 #include "gtest/gtest.h"
-#include "service/base/format_level.h"
 #include "service/base/grant.h"
 #include "service/base/prng.h"
 #include "tests/conformance/start_fixture.h"

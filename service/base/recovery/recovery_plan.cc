@@ -9,7 +9,6 @@
 
 #include "absl/status/status.h"
 #include "service/base/digest.h"
-#include "service/base/format_level.h"
 #include "service/base/generation.h"
 #include "service/base/little_endian.h"
 

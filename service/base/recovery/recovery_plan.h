@@ -98,8 +98,8 @@ struct RecoveryPlan {
 
 // The same input always gives the same plan. Errors, with a message for the operator:
 //   INVALID_ARGUMENT     the inspections contradict themselves, each other or `lost`;
-//   FAILED_PRECONDITION  a voter is neither inspected nor lost, the format level is too low, or a
-//                        partition has used up its generations.
+//   FAILED_PRECONDITION  a voter is neither inspected nor lost, or a partition has used up its
+//                        generations.
 absl::StatusOr<RecoveryPlan> PlanRecovery(const std::vector<Inspection>& inspections,
                                           const std::vector<DirectoryId>& lost);
 

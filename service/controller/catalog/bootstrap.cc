@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "service/base/cluster/founding_number.h"
-#include "service/base/format_level.h"
 #include "service/base/prng.h"
 #include "service/controller/catalog/judgement.h"
 

@@ -18,7 +18,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
-#include "service/base/format_level.h"
 #include "service/base/plant.h"
 #include "service/controller/catalog/judgement.h"
 

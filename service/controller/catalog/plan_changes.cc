@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/format_level.h"
 #include "service/base/plant.h"
 #include "service/controller/catalog/judgement.h"
 #include "service/controller/catalog/plans.h"

@@ -21,7 +21,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/cluster/founding_number.h"
-#include "service/base/format_level.h"
 #include "service/base/generation.h"
 #include "service/controller/catalog/judgement.h"
 #include "service/controller/catalog/plans.h"

@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/format_level.h"
 #include "service/base/generation.h"
 #include "service/base/plant.h"
 #include "service/base/topics/topic_config.h"

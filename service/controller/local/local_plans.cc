@@ -6,7 +6,6 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/format_level.h"
 #include "service/controller/catalog/plans.h"
 
 namespace quorum::controller {

@@ -14,9 +14,8 @@
 //      topic is deleted only after it has read its own committed removal (local_plans.h).
 //   4. The votes of a deleted replica are kept in its tombstone, and a later replica of the
 //      partition starts with them.
-//   5. From format level 1 on (the version of the cluster's record formats), the tombstones of a
-//      deleted topic are dropped. No replica is created before the catalog contains this process's
-//      registration, because an older catalog may still have that topic.
+//   5. The tombstones of a deleted topic are dropped. No replica is created before the catalog
+//      contains this process's registration, because an older catalog may still have that topic.
 //
 // Thread: the controller's thread.
 

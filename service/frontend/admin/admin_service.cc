@@ -9,7 +9,6 @@
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/admin.pb.h"
 #include "service/access/principal.h"
-#include "service/base/format_level.h"
 #include "service/base/topics/topic_config.h"
 #include "service/frontend/admin/describe_quorum.h"
 #include "service/frontend/admin/handlers.h"

@@ -13,7 +13,6 @@
 #include "service/access/principal.h"
 #include "service/access/role.h"
 #include "service/base/digest.h"
-#include "service/base/format_level.h"
 #include "service/frontend/admin/handlers.h"
 #include "service/frontend/routing/catalog_change.h"
 #include "service/rpc/dispatch/caller.h"

@@ -12,7 +12,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/admin.pb.h"
-#include "service/base/format_level.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/admin/await_voters.h"
 #include "service/frontend/admin/describe_quorum.h"

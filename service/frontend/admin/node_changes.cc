@@ -2,7 +2,6 @@
 #include <utility>
 
 #include "quorum/v1/admin.pb.h"
-#include "service/base/format_level.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/admin/handlers.h"
 #include "service/frontend/routing/catalog_change.h"

@@ -10,7 +10,6 @@
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/node.pb.h"
 #include "service/base/check.h"
-#include "service/base/format_level.h"
 #include "service/base/log/control_record.h"
 #include "service/base/mutex.h"
 #include "service/frontend/routing/entry_forwarder.h"

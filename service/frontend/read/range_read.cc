@@ -194,7 +194,7 @@ class RangeRead : public RoutedCall {
     std::exchange(call_.finish, nullptr)(status_);
   }
 
-  // A Read needs no leader, so the error of a replica says more than one about the leader.
+  // Any replica serves the page, so the error of a replica says more than one about the leader.
   void Refuse(const CallError& error) override {
     const bool gave_up = error.reason() == v1::ERROR_REASON_NOT_LEADER ||
                          error.reason() == v1::ERROR_REASON_LEADER_NOT_AVAILABLE;

@@ -80,7 +80,7 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
                     "the change may have been made: read it back");
     case ControllerError::kLevelTooLow:
       return Worded(v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW, result,
-                    "the change needs a higher format level; run: quorumctl cluster upgrade");
+                    "the change waits for a higher format level: update all nodes");
     case ControllerError::kUpgradeBlocked:
       return UpgradeBlocked(result);
       // In these cases, the controller's message names the partition or the node.

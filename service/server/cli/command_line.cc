@@ -11,7 +11,7 @@
 #include "service/base/text/shown.h"
 #include "service/server/cli/flag_file.h"
 #include "service/server/cli/flag_values.h"
-#include "service/server/cli/formatted_cluster.h"
+#include "service/server/cli/formatted_directory.h"
 #include "service/server/process/exit.h"
 
 namespace quorum::server {
@@ -89,7 +89,7 @@ std::optional<FatalError> JudgeDoubts(const PlacedSettings& settings,
         absl::StrCat(setting.Place(), "The value ", text::Shown(*setting.value), " of ",
                      DashedName(setting.name), " looks like a mistake: ", setting.doubt,
                      ". If you mean exactly this value, put it in single quotes.");
-    if (warnings->empty() && !FindFormattedCluster(LastValue(settings, "data_dir")).formatted) {
+    if (warnings->empty() && !IsFormatted(LastValue(settings, "data_dir"))) {
       return ConfigError(kBadFlag, message);
     }
     warnings->push_back(message);

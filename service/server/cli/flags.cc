@@ -315,9 +315,8 @@ std::vector<Flag> TimeFlags(Flags* flags) {
           "silence_timeout_ms", raft::kSilenceTimeout / std::chrono::milliseconds(1),
           [&raft](int64_t ms) { raft.silence_timeout = std::chrono::milliseconds(ms); }, 0, 600'000,
           "[stable] How long a leader's node may answer no probe before its followers begin a "
-          "pre-vote; 0: off, otherwise at least 100. If the flag is not given, it is 0 below "
-          "format "
-          "level 6, and with a fetch timeout above 2000."),
+          "pre-vote; 0: off, otherwise at least 100. If the flag is not given, it is 0 with a "
+          "fetch timeout above 2000."),
       NumberFlag("election_backoff_max_ms", &raft.election_backoff_max, 10, 600'000,
                  "[advanced] Longest wait of a successor after EndQuorumEpoch, before it starts an "
                  "election. 1000 as in Kafka."),

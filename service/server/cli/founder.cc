@@ -20,7 +20,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
 #include "service/base/system_clock.h"
-#include "service/server/cli/formatted_cluster.h"
+#include "service/server/cli/formatted_directory.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/founding/peer_probe.h"
 #include "service/server/founding/rule.h"
@@ -68,7 +68,7 @@ class Founder {
 
   // Waits for a decision if the directory is blank.
   std::optional<FatalError> Format(storage::FormatResult* result) {
-    if (!FindFormattedCluster(format_.data_dir).formatted) {
+    if (!IsFormatted(format_.data_dir)) {
       if (auto error = Decide()) return error;
     }
     if (auto error = FormatDirectory(format_, result)) return error;

@@ -10,7 +10,7 @@
 #include "service/base/check.h"
 #include "service/base/fatal_error.h"
 #include "service/base/text/shown.h"
-#include "service/server/cli/formatted_cluster.h"
+#include "service/server/cli/formatted_directory.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/node/security_file.h"
 #include "service/server/node/server_config.h"
@@ -46,7 +46,7 @@ std::optional<FatalError> StoreFirstAdmins(const FormatConfig& config) {
   if (whole && (HaveSameAdmins(stored, wanted) || HaveSameAdmins(stored, config.security))) {
     return std::nullopt;
   }
-  if (FindFormattedCluster(config.data_dir).formatted) {
+  if (IsFormatted(config.data_dir)) {
     LOG_IF(WARNING, !HaveSameAdmins(config.security, SecurityFile()))
         << "--admin and --admin-token-file have no effect, because the directory is formatted "
            "already. Use `quorumctl access grant`";

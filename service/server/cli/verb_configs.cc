@@ -31,7 +31,7 @@
 #include "service/rpc/security_config.h"
 #include "service/server/cli/flag_values.h"
 #include "service/server/cli/flags.h"
-#include "service/server/cli/formatted_cluster.h"
+#include "service/server/cli/formatted_directory.h"
 #include "service/server/cli/initial_voters.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/node/node_security.h"
@@ -70,8 +70,7 @@ std::optional<FatalError> CheckIdentityFlags(const Flags& flags) {
 // repeat `format` at each start, so a directory that has such an id already passes.
 std::optional<FatalError> CheckNewClusterId(const Flags& flags) {
   if (text::IsPrintableUtf8(flags.serve.cluster_id) ||
-      (flags.join && flags.unprintable_cluster_id) ||
-      FindFormattedCluster(flags.serve.data_dir).formatted) {
+      (flags.join && flags.unprintable_cluster_id) || IsFormatted(flags.serve.data_dir)) {
     return std::nullopt;
   }
   return ConfigError(
@@ -273,7 +272,7 @@ std::optional<FatalError> LoadAdminFlags(const Flags& flags, FormatConfig* confi
   if (!flags.admin_token_file.empty()) {
     auto error = HashAdminToken(flags.admin_token_file, &file.admin_token_sha256);
     // Scripts repeat `format` at each start, also after the token's file was destroyed.
-    if (error.has_value() && !FindFormattedCluster(config->data_dir).formatted) return error;
+    if (error.has_value() && !IsFormatted(config->data_dir)) return error;
   }
   const std::optional<access::ChangeFault> fault = access::FindFault(FirstAdminsOf(file));
   if (!fault.has_value()) return std::nullopt;

@@ -19,7 +19,6 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "service/base/check.h"
-#include "service/base/format_level.h"
 
 namespace quorum::server {
 namespace {

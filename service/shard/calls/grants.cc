@@ -8,7 +8,6 @@
 #include <string>
 #include <utility>
 
-#include "service/base/format_level.h"
 #include "service/base/generation.h"
 #include "service/base/grant.h"
 #include "service/base/log/control_record.h"

@@ -5,7 +5,6 @@
 #include <optional>
 #include <variant>
 
-#include "service/base/format_level.h"
 #include "service/base/log/control_record.h"
 #include "service/shard/peers/agreement.h"
 

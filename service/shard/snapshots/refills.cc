@@ -2,8 +2,6 @@
 
 #include <optional>
 
-#include "service/base/format_level.h"
-
 namespace quorum::shard {
 
 RefillVerdict Refills::Judge(const HostedReplica* hosted) const {

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <utility>
 
-#include "service/base/format_level.h"
 #include "service/base/plant.h"
 #include "service/raft/leader_epochs.h"
 

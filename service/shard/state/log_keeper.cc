@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "service/base/check.h"
-#include "service/base/format_level.h"
 #include "service/base/log/control_record.h"
 #include "service/base/plant.h"
 

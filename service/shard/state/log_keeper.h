@@ -56,7 +56,7 @@ class LogKeeper {
   // Call this after each step. It notes which records are final, and plans when the watermark is
   // stored.
   void NoteStep(HostedReplica& hosted);
-  // Stores the sum of the voter sets, unless the disk has it or the format level forbids it.
+  // Stores the sum of the voter sets, unless the disk has it.
   // FinishRound does it for each log that has changed.
   void NoteVoterRows(HostedReplica& hosted);
   // Call this when the log is synced up to the replica's durable end.

@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "service/base/check.h"
-#include "service/base/format_level.h"
 #include "service/base/log/record_codec.h"
 #include "service/base/plant_testing.h"
 #include "service/base/prng.h"

@@ -7,7 +7,6 @@
 #include <optional>
 #include <utility>
 
-#include "service/base/format_level.h"
 #include "service/base/grant.h"
 #include "tests/service/shard/producer_calls.h"
 #include "tests/service/shard/shard_producers_fixture.h"

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/format_level.h"
 #include "service/base/key_hash.h"
 #include "service/base/plant.h"
 #include "service/frontend/read/list_offsets.h"

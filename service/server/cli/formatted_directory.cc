@@ -1,4 +1,4 @@
-#include "service/server/cli/formatted_cluster.h"
+#include "service/server/cli/formatted_directory.h"
 
 #include <pthread.h>
 #include <signal.h>
@@ -14,19 +14,19 @@
 namespace quorum::server {
 namespace {
 
-FormattedCluster ReadFormattedCluster(const std::string& data_dir) {
+bool HasIdentity(const std::string& data_dir) {
   std::unique_ptr<storage::ReadOnlyStore> store;
   storage::FoundStore found;
   std::optional<FatalError> error =
       storage::ReadOnlyStore::Open(data_dir, storage::RocksEngine(), &store);
   if (!error.has_value()) error = store->ReadNode(&found);
-  if (!error.has_value()) return {true, found.store.node.cluster_id};
-  return {error->reason != storage::kNotFormatted && error->reason != storage::kHalfFormatted};
+  return !error.has_value() ||
+         (error->reason != storage::kNotFormatted && error->reason != storage::kHalfFormatted);
 }
 
 }  // namespace
 
-FormattedCluster FindFormattedCluster(const std::string& data_dir) {
+bool IsFormatted(const std::string& data_dir) {
   RaiseOpenFilesLimit();
   // RocksDB starts threads that stay, and they inherit this mask. Without it, one of them would
   // later receive the SIGTERM that asks `serve` for an orderly stop (signals.h).
@@ -35,9 +35,9 @@ FormattedCluster FindFormattedCluster(const std::string& data_dir) {
   sigemptyset(&stop);
   for (const int number : {SIGTERM, SIGINT, SIGHUP}) sigaddset(&stop, number);
   CHECK_EQ(pthread_sigmask(SIG_BLOCK, &stop, &before), 0);
-  FormattedCluster cluster = ReadFormattedCluster(data_dir);
+  const bool formatted = HasIdentity(data_dir);
   CHECK_EQ(pthread_sigmask(SIG_SETMASK, &before, nullptr), 0);
-  return cluster;
+  return formatted;
 }
 
 }  // namespace quorum::server
