@@ -119,6 +119,9 @@ class ClientCore:
     async def close(self, check: bool, only_sends: bool = False) -> None:
         self._closing = True
         closes = [self.close_producer(one, check, only_sends) for one in list(self._producers)]
+        for reader in list(self._readers):
+            if isinstance(reader, Member):
+                closes += [shard.drain_sends(check, self.timeout) for shard in reader.shards]
         try:
             failures = [one for one in await asyncio.gather(*closes, return_exceptions=True) if one]
         finally:

@@ -175,6 +175,10 @@ class Member:
         return f"lead {self._join.topic} in group {self._join.name}"
 
     @property
+    def shards(self) -> list[ShardCore]:
+        return list(self._shards.values())
+
+    @property
     def is_leaving(self) -> bool:
         return self._leaving.is_set()
 

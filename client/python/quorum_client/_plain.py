@@ -391,7 +391,7 @@ class Client:
         yield from self._thread.iterate(self._core.watch_owners(topic, name))
 
     def close(self, *, check: bool = True) -> None:
-        """Closes the producers as `Producer.close` does, and then all else."""
+        """Flushes the producers and shards as `Producer.close` does, and then closes all."""
         atexit.unregister(self._at_exit)
         self._thread.run(self._core.close(check))
 

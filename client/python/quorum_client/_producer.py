@@ -275,12 +275,16 @@ class ProducerCore:
             with self._lock:
                 self._waiting -= 1
 
-    async def flush(self, check: bool, only_sends: bool = False) -> None:
+    async def await_outcomes(self, only_sends: bool = False) -> None:
+        """Waits for the earlier appends, and leaves their failure to the next `flush`."""
         self._distribute()
         ends = {one: one.last_send if only_sends else one.added for one in self._lanes.values()}
         for lane, end in ends.items():
             while lane.decided < end:
                 await self._changed.wait()
+
+    async def flush(self, check: bool, only_sends: bool = False) -> None:
+        await self.await_outcomes(only_sends)
         failure, self._failure = self._failure, None
         self._unheard.clear()
         if check and failure is not None:

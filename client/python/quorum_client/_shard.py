@@ -235,7 +235,16 @@ class ShardCore:
     async def finish_sends(self) -> None:
         """A planned move must not drop what the function has sent. A loss ends this wait."""
         if self._has_sent:
-            await self.producer.flush(check=False)
+            await self.producer.await_outcomes()
+
+    async def drain_sends(self, check: bool, seconds: float) -> None:
+        """Flushes for a client that closes. It needs a limit, because a send may have none."""
+        try:
+            async with asyncio.timeout(seconds):
+                await self.producer.drain(check, only_sends=True)
+        except TimeoutError:
+            self.lose()
+            await self.producer.flush(check)
 
     async def _finish(self, future: asyncio.Future[Committed]) -> Committed:
         committed = await asyncio.shield(future)

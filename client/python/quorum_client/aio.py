@@ -308,7 +308,7 @@ class Client(_Opens):
         return self._core.watch_owners(topic, name)
 
     async def close(self, *, check: bool = True) -> None:
-        """Closes the producers as `Producer.close` does, and then all else."""
+        """Flushes the producers and shards as `Producer.close` does, and then closes all."""
         await self._core.close(check)
 
     async def abort(self) -> None:

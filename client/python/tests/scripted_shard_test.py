@@ -202,6 +202,28 @@ class SendTest(Scripted):
         self.assert_released(talk, 0, 9)
         self.assertEqual(last.result().offset, 2)
 
+    def test_closing_the_client_flushes_a_shard_and_refuses_new_sends(self) -> None:
+        hold = self.hold()
+        self.lead()
+        shard = self.own(self.admit(), 0, 9)
+        shard.send(NewRecord("a"))
+        self.assertTrue(hold.reached.wait(WAIT))
+        last = shard.send(NewRecord("b"))
+        closing = self.pool.submit(self.client.close)
+        self.assertRaises(TimeoutError, closing.result, 0.5)
+        self.assertRaisesRegex(RefusedError, "closed", shard.send, NewRecord("late"))
+        hold.go.set()
+        closing.result(WAIT)
+        self.assertEqual(last.result().offset, 1)
+
+    def test_closing_the_client_reports_a_send_of_a_shard_after_one_timeout(self) -> None:
+        hold = self.hold()
+        self.lead()
+        self.own(self.admit(), 0, 9).send(NewRecord("a"))
+        self.assertTrue(hold.reached.wait(WAIT))
+        self.client._core.timeout = 0.1
+        self.assertRaises(quorum.UnknownOutcomeError, self.client.close)
+
     def test_a_revoke_withdraws_no_send_whose_future_the_function_awaits(self) -> None:
         async def own(shard: aio.Shard) -> None:
             await shard.send(NewRecord("first"))
