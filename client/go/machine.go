@@ -193,7 +193,13 @@ func (m *Machine) Done() <-chan struct{} { return m.done }
 // Err returns nil while the machine runs, and then the reason why it has stopped. After
 // [ErrTopicReplaced] or [ErrRecordsLost], make a new machine with a new state. After
 // [ErrBadSnapshot] or [ErrRecordsGone], restore a backup.
-func (m *Machine) Err() error { return m.failure() }
+func (m *Machine) Err() error {
+	// View notices a failure before Done is closed, so Err must too.
+	if cause := context.Cause(m.life); cause != nil {
+		return m.describe(asError(cause))
+	}
+	return nil
+}
 
 // Close stops the machine, and waits for its last call of the state. Open proposals fail.
 func (m *Machine) Close() {

@@ -42,6 +42,9 @@ func (j *journal) Snapshot() func(io.Writer) error {
 		if strings.HasPrefix(text, "unwritable") {
 			panic("a bug")
 		}
+		if strings.HasPrefix(text, "slow") {
+			time.Sleep(time.Minute)
+		}
 		_, err := io.WriteString(to, text)
 		return err
 	}
@@ -423,6 +426,14 @@ func TestMachineStopsIfItsSnapshotWriterPanics(t *testing.T) {
 		if err := r.machine.Err(); !strings.Contains(fmt.Sprint(err), "a bug") {
 			t.Errorf("got %v, want the panic", err)
 		}
+	})
+}
+
+func TestMachineNamesItsFailureWhileItStillWritesASnapshot(t *testing.T) {
+	withRig(t, 1, func(t *testing.T, r *rig) {
+		r.play(command(1, 0, "", "slow"))
+		r.play(command(2, 0, "", "panic"))
+		expectEqual(t, strings.Contains(fmt.Sprint(r.machine.Err()), "a bug"), true)
 	})
 }
 

@@ -56,10 +56,8 @@ func (s server) put(w http.ResponseWriter, r *http.Request) {
 func (s server) get(w http.ResponseWriter, r *http.Request) {
 	var held lease
 	err := s.machine.Sync(r.Context())
-	if err == nil {
-		s.machine.View(func() { held = s.state.Leases[r.PathValue("lock")] })
-	}
-	respond(w, held, err)
+	s.machine.View(func() { held = s.state.Leases[r.PathValue("lock")] })
+	respond(w, held, cmp.Or(err, s.machine.Err()))
 }
 
 func respond(w http.ResponseWriter, held lease, err error) {
@@ -96,7 +94,8 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	machine, err := client.Machine(ctx, "locks", 0, state, nil)
+	// This program watches Done and checks Err, so a View after a failure need not panic.
+	machine, err := client.Machine(ctx, "locks", 0, state, &quorum.MachineOptions{StaleOK: true})
 	if err != nil {
 		log.Fatal(err)
 	}
