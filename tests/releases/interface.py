@@ -218,6 +218,9 @@ def client_flags(programs: Programs, command: str = "quorumctl") -> list[str]:
         facts += [f"{last} has the default {value}" for value in re.findall(r" \[(\S+)\]", kind)]
         for choices in re.findall(r"\{(.*?)\}", kind):
             facts += [f"{last}={choice}" for choice in choices.split(",")]
+    # A flag whose absence matters names its default in its text.
+    named = re.findall(r"^ +(--[a-z-]+) .*; default (\d+)$", options, re.MULTILINE)
+    facts += [f"{command} {name} has the default {value}" for name, value in named]
     for verb in programs.verbs(command):
         facts += client_flags(programs, f"{command} {verb}")
     return facts
