@@ -27,8 +27,8 @@ auto Says(const std::string& text) {
 std::string Each(const std::string& field, const std::string& nodes) {
   std::string text;
   for (const char node : nodes) {
-    text +=
-        field + " {node_id: " + node + (field == "current_voters" ? " log_end_offset: 9} " : "} ");
+    text += field + " {node_id: " + node +
+            (field == "current_voters" ? " log_end_offset: 9 soundness: SOUNDNESS_SOUND} " : "} ");
   }
   return text;
 }

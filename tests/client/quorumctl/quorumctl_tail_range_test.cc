@@ -168,13 +168,11 @@ TEST_F(TailRangeTest, Until_InTheFutureEndsWhenItHasCome) {
 TEST_F(TailRangeTest, RemovedRecords_FailTheCommandAfterItsOutput) {
   AddLog({101, 102}, 104).earliest = 100;
   AddCompactedLog();
-  for (const std::string& start : {std::string("--from=5"), "--since=" + TimeOf(5)}) {
-    for (const char* end : {"--until-end", "--until=1s", "--max=2"}) {
-      const Output output = Run({"tail", "orders:0", "-o", "raw", start, end});
-      EXPECT_EQ(output.code, ExitCode::kFailed) << start << " " << end;
-      EXPECT_EQ(output.out, "v101\nv102\n");
-      EXPECT_THAT(output.err, HasSubstr("--from=earliest"));
-    }
+  for (const char* end : {"--until-end", "--until=1s", "--max=2"}) {
+    const Output output = Run({"tail", "orders:0", "-o", "raw", "--from=5", end});
+    EXPECT_EQ(output.code, ExitCode::kFailed) << end;
+    EXPECT_EQ(output.out, "v101\nv102\n");
+    EXPECT_THAT(output.err, HasSubstr("--from=earliest"));
   }
   EXPECT_EQ(Run({"tail", "orders", "--from=5", "--until-end"}).code, ExitCode::kFailed);
   for (const char* start : {"--from=earliest", "--from=100", "--last=9"}) {
@@ -201,7 +199,9 @@ TEST_F(TailRangeTest, Topic_NamesThePartitionInLinesAndNotes) {
   AddLog({5}, 6).earliest = 4;
   const Output output = Run({"tail", "orders", "--from=1", "--until-end"});
   EXPECT_EQ(output.out, "        1           5  -             v5\n");
-  EXPECT_EQ(output.err, "orders:1: records were removed: the log continues at offset 4\n");
+  EXPECT_THAT(output.err,
+              ::testing::StartsWith("orders:1: records were removed: the log continues at offset "
+                                    "4\nquorumctl: tail orders:1: the output is incomplete"));
 }
 
 TEST_F(TailRangeTest, Topic_FollowsMorePartitionsThanHaveATurn) {

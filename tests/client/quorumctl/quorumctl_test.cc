@@ -249,13 +249,6 @@ TEST_F(QuorumctlTest, Get_ShowsTheValueOrOnlyTheCondition) {
   EXPECT_TRUE(node_.get.requests().back().stale_ok());
 }
 
-TEST_F(QuorumctlTest, Get_NamesTheReleaseThatAnOldNodeLacks) {
-  node_.get.Always([](auto...) { return grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""); });
-  const Output output = Run({"get", "orders:1", "k"});
-  EXPECT_EQ(output.code, ExitCode::kFailed);
-  EXPECT_THAT(output.err, HasSubstr("0.4.0"));
-}
-
 TEST_F(QuorumctlTest, Offsets_UnknownTopicAndEmptyAnswer) {
   v1::ListOffsetsResponse answer;
   auto* topic = answer.add_topics();

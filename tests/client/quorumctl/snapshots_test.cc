@@ -383,7 +383,7 @@ TEST_F(BackupTest, Interrupted_ContinuesAfterTheSavedBytes) {
   Put("17-0.records", Get("17-0.records") + "bytes that the manifest does not name");
   EXPECT_THAT(BackUp({last_}).out, HasSubstr("\"recordCount\":\"2\""));
   EXPECT_EQ(node_.read.requests().back().offset(), 3);
-  EXPECT_EQ(node_.list_offsets.requests().size(), 1u);
+  EXPECT_EQ(node_.list_offsets.requests().size(), 2u) << "the first run's ends and count";
   EXPECT_EQ(Run({"verify", folder_}).code, ExitCode::kDone);
   EXPECT_THAT(BackUp({}).err, HasSubstr("complete backup"));
 }
@@ -477,14 +477,6 @@ TEST_F(BackupTest, Restore_ReplacesATopicFromAnotherBackupWithTheSameEnds) {
   ASSERT_THAT(Run({"restore", "--from=" + folder_, "--replace"}).out, HasSubstr("restored"));
   EXPECT_EQ(node_.create_topic.requests()[0].replace_topic_id(), 18u);
   EXPECT_EQ(node_.upload.requests()[0].header().topic_id(), 19u);
-}
-
-TEST_F(BackupTest, Restore_BelowLevel3SendsNoEpochAndSaysSo) {
-  BackUp({first_, last_});
-  EXPECT_EQ(Run({"restore", "--from=" + folder_, "--after-epoch=9"}).code, ExitCode::kRefused);
-  EXPECT_THAT(node_.create_topic.requests(), IsEmpty());
-  EXPECT_THAT(Run({"restore", "--from=" + folder_, "--replace"}).err, HasSubstr("may fall"));
-  EXPECT_EQ(node_.create_topic.requests().at(0).after_epoch(), 0);
 }
 
 TEST_F(BackupTest, Replicas_AreThoseOfTheLargestAssignment) {

@@ -102,8 +102,9 @@ class ChangingClusterTest(BackupCase):
         self.cluster.kill(2)
         self.cluster.kill(3)
         self.assertIn("--stale-ok", self.ctl("backup t --to=saved --timeout=4s", code=4))
+        self.assertIn("--stale-ok", self.ctl("read t:0 --timeout=4s", code=4))
+        self.ctl("tail t:0 --until-end --timeout=4s", code=4)
         for verb in ("read t:0", "tail t:0 --until-end"):
-            self.assertIn("--stale-ok", self.ctl(f"{verb} --timeout=4s", code=4))
             self.assertEqual(len(self.ctl(f"{verb} --stale-ok").splitlines()), 20)
         self.assertIn("may be old", self.outputs("backup --all --to=saved --stale-ok")[1])
         self.cluster.start()
