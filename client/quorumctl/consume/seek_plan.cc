@@ -23,7 +23,7 @@ class SeekPlanner {
   SeekPlan Skip(Offset offset) const;
   SeekPlan Repair() const;
   SeekPlan KeepOffset() const;
-  SeekPlan To(const TailStart& start) const;
+  SeekPlan To(const TailStart& start, bool goes_forward) const;
 
   static SeekPlan Refuse(std::string why, std::string advice) {
     return {SeekPlan::Kind::kRefuse, std::move(why), std::move(advice)};
@@ -36,10 +36,12 @@ class SeekPlanner {
   }
   static SeekPlan Stay(std::string why) { return {SeekPlan::Kind::kStay, std::move(why)}; }
 
+  SeekPlan ToStart(const TailStart& start) const;
   SeekPlan ToFirstRetained() const;
   SeekPlan ToOffset(Offset offset) const;
   SeekPlan ToTime(std::optional<int64_t> time_ms) const;
   SeekPlan RefuseRepair() const;
+  bool WasAheadOfBackup() const;
   bool IsOfThisTopic() const { return old_.position->topic_id == input_.topic_id(); }
   // Only for the options that are safe to run late or twice.
   std::string CommandWith(const std::string& target, const char* option) const {
@@ -73,6 +75,12 @@ SeekPlan SeekPlanner::Repair() const {
     return first;
   }
   if (int64_t end = 0; absl::SimpleAtoi(old_.gone->Detail("restored_end"), &end)) {
+    if (!WasAheadOfBackup()) {
+      return Refuse(
+          "the group has read another log than the backup's, so it may not have seen the "
+          "restored records",
+          absl::StrCat(kRepeatAllAdvice, ", or name an offset with --to"));
+    }
     if (first.position.offset < Offset(end)) first = ToOffset(Offset(end));
     if (first.kind != SeekPlan::Kind::kMove) return first;
   } else if (old_.gone->reason == v1::ERROR_REASON_RECORDS_LOST ||
@@ -81,6 +89,13 @@ SeekPlan SeekPlanner::Repair() const {
   }
   return Move(first.position, absl::StrCat("the group misses any unread records below offset ",
                                            first.position.offset.value()));
+}
+
+// Only then has the group seen all restored records. Epochs never fall along one log.
+bool SeekPlanner::WasAheadOfBackup() const {
+  const std::optional<v1::PartitionOrigin> origin = OriginOf(input_, place_.index);
+  return origin.has_value() && old_.position->offset > Offset(origin->offset()) &&
+         old_.position->last_epoch >= Epoch(origin->epoch());
 }
 
 SeekPlan SeekPlanner::RefuseRepair() const {
@@ -111,7 +126,10 @@ SeekPlan SeekPlanner::KeepOffset() const {
   GroupPosition kept = *old_.position;
   kept.topic_id = input_.topic_id();
   // New records reuse the offsets above the backup. By its epoch, a node sees that they are others.
-  if (kept.offset > Offset(origin->offset())) kept.last_epoch = Epoch(origin->epoch());
+  // A lower epoch stays, because it shows that the group has read another log than the backup's.
+  const Epoch highest(origin->epoch());
+  const bool has_lower_epoch = kept.last_epoch > Epoch(0) && kept.last_epoch < highest;
+  if (kept.offset > Offset(origin->offset()) && !has_lower_epoch) kept.last_epoch = highest;
   const PartitionLag lag = MeasureFrom(calls_, input_, place_.index, kept);
   if (lag.error.has_value()) return Fail(*lag.error);
   if (!lag.gone.has_value()) return Move(kept);
@@ -120,12 +138,35 @@ SeekPlan SeekPlanner::KeepOffset() const {
                                  "; to go on, run: ", CommandWith(partition, "--repair")));
 }
 
-SeekPlan SeekPlanner::To(const TailStart& start) const {
+SeekPlan SeekPlanner::To(const TailStart& start, bool goes_forward) const {
   if (place_.has_members && !old_.gone.has_value()) {
     return Refuse("the group has members, which would overwrite the position",
                   "stop them first; see them with: " +
                       Suggest("owners", {place_.group.name()}, {"--name=" + input_.name()}));
   }
+  SeekPlan plan = ToStart(start);
+  if (plan.kind != SeekPlan::Kind::kMove) return plan;
+  if (std::holds_alternative<TailFromEarliest>(start) && old_.gone.has_value()) return plan;
+  const int64_t end = plan.position.offset.value();
+  std::string skipped;
+  if (old_.gone.has_value()) {
+    skipped = absl::StrCat("the group misses any unread records below offset ", end);
+  } else if (plan.position.offset <= old_.unread.offset) {
+    return plan;
+  } else if (goes_forward || std::holds_alternative<Offset>(start) ||
+             std::holds_alternative<TailFromLatest>(start)) {
+    skipped = absl::StrCat("the group skips the unread records from offset ",
+                           old_.unread.offset.value(), " to ", end - 1);
+  } else {
+    return Stay(
+        "the position stays, because it is behind that point; with a time, --forward skips "
+        "the unread records before it");
+  }
+  absl::StrAppend(&plan.text, plan.text.empty() ? "" : "; ", skipped);
+  return plan;
+}
+
+SeekPlan SeekPlanner::ToStart(const TailStart& start) const {
   if (const auto* offset = std::get_if<Offset>(&start)) return ToOffset(*offset);
   if (const auto* time = std::get_if<TailFromTime>(&start)) return ToTime(time->timestamp_ms);
   return std::holds_alternative<TailFromLatest>(start) ? ToTime(std::nullopt) : ToFirstRetained();
@@ -183,7 +224,7 @@ SeekPlan PlanSeek(const GroupCalls& calls, const SeekPlace& place, const Partiti
   if (old.error.has_value()) return SeekPlanner::Fail(*old.error);
   const SeekPlanner planner(calls, place, old);
   if (goal.skip.has_value()) return planner.Skip(*goal.skip);
-  if (goal.to.has_value()) return planner.To(*goal.to);
+  if (goal.to.has_value()) return planner.To(*goal.to, goal.goes_forward);
   return goal.repairs ? planner.Repair() : planner.KeepOffset();
 }
 

@@ -18,12 +18,14 @@
 
 namespace quorum::client::quorumctl {
 
-// Exactly one field is set.
+// Exactly one of the first four fields is set.
 struct SeekGoal {
   std::optional<Offset> skip;
   bool repairs = false;
   bool keeps_offsets = false;
   std::optional<TailStart> to;
+  // Whether a time in `to` may skip unread records.
+  bool goes_forward = false;
 };
 
 struct SeekPlan {

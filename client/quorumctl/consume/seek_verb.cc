@@ -36,13 +36,16 @@ Examples:
 Moves:
   - --skip moves past one record, if that is the first unread one. A member's error has the command.
   - --repair moves positions that are gone to the first retained record, or to the end of the
-    restored records if the group was ahead of them. It refuses if that would repeat every record.
+    restored records if the group was ahead of them. It refuses if that would repeat every record,
+    or if the group has read another log than the backup's.
   - On a topic of keys, the first retained record follows the snapshot, so the group skips the
     changes in the snapshot. After a restore, these are all restored records.
   - --keep-offsets gives each position the id of the restored topic. A position that was ahead of
     the backup stays gone until --repair. A topic of keys needs --repair instead.
   - These three are safe to run late or twice, and the members may keep running.
   - --to moves any position. While the group has members, it moves only positions that are gone.
+  - A time and earliest only rewind, so a position that is behind that point stays, unless it is
+    gone. latest, an offset, and a time with --forward can skip unread records, and say so.
   - A time is an append time or an age, such as 2026-01-31T12:00Z or 2h. A number is an offset.
 
 Writes:
@@ -50,7 +53,7 @@ Writes:
   - The command needs the role read on the input, and read and write on the group.
 
 Exit codes:
-  - 8 if no position fits --skip, --repair, --keep-offsets or --topic-id, so nothing has moved.
+  - 8 if no position fits the move or --topic-id, so nothing has moved.
   - 5 if a move is refused, 8 if a position has changed meanwhile, and otherwise the code of a
     failed call. The other partitions still move, and the output lists them.)";
 
@@ -92,12 +95,14 @@ struct SeekGroup : Command {
       }
       return std::string();
     };
+    options.Flag("--forward", &goal.goes_forward, "Let the time of --to skip unread records");
     options.TopicId("--topic-id", &topic_id, "Move nothing unless the input has this topic id");
     options.Flag("--dry-run", &dry_run, "Only show the moves");
   }
   std::string Check(const Globals& globals) override {
     topics.input_name = target.topic;
     if (time_ms.has_value()) goal.to = TailFromTime{*time_ms};
+    if (goal.goes_forward && !time_ms.has_value()) return "--forward needs a time in --to";
     size_t goals = 0;
     for (const char* name : {"--skip", "--repair", "--keep-offsets", "--to"}) {
       goals += globals.given.count(name);
@@ -172,7 +177,8 @@ void SeekGroup::Print(const Session& session, const std::vector<SeekStep>& steps
                 {"partitions", moves}},
                table.ToString());
   for (const SeekStep& step : steps) {
-    if (!step.moves() || step.plan.text.empty()) continue;
+    const bool is_left_behind = goal.to.has_value() && step.plan.kind == SeekPlan::Kind::kStay;
+    if (!(step.moves() || is_left_behind) || step.plan.text.empty()) continue;
     session.Warn(absl::StrCat(target.topic, ":", step.index, ": ", step.plan.text));
   }
   if (dry_run) session.Note("quorumctl: this is a dry run, so nothing has moved");

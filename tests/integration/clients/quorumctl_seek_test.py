@@ -5,6 +5,7 @@ usage: quorumctl_seek_test.py QUORUMD QUORUMCTL
 
 import json
 import re
+import shutil
 
 import case_report
 from consume_case import PICKY, ConsumeCase, numbers
@@ -12,6 +13,7 @@ from local_cluster import wait_until
 
 KEYS = "--keys --config=history.ms=1d"
 REFUSED, NOTHING_MOVED = 5, 8
+FUTURE = "2200-01-01T00:00Z"
 
 
 class SeekCase(ConsumeCase):
@@ -38,6 +40,7 @@ class SeekCase(ConsumeCase):
         self.paste(found[1], code)
 
     def back_up(self) -> None:
+        shutil.rmtree(self.file("backup"), ignore_errors=True)
         self.ctl(f"backup {self.topic} --to={self.topic}.backup")
 
     def restore(self) -> None:
@@ -99,9 +102,32 @@ class SeekTest(SeekCase):
         self.seek(f"--to={self.offset_of('2')}", partition=":0")
         self.assertEqual(self.drain(), ["2"])
         self.seek("--to=earliest")
-        self.seek("--to=2200-01-01T00:00Z")
+        self.seek(f"--to={FUTURE} --forward")
         self.assertEqual(self.drain(), [])
         self.assertIn("the log ends at", self.seek("--to=5000", REFUSED, ":0"))
+
+    def test_a_time_skips_no_unread_record(self) -> None:
+        self.create(2)
+        self.append(["1"])
+        self.stays(f"--to={FUTURE} --dry-run", 0, f"{self.topic}:0: the position stays")
+        self.drain()
+        self.append(["2"])
+        self.assertIn("--forward", self.seek(f"--to={FUTURE}", NOTHING_MOVED, ":0"))
+        self.assertIn(f"{self.topic}:0: the position stays", self.seek(f"--to={FUTURE}"))
+        self.assertEqual(self.drain(), ["2"])
+        self.store("797")
+        self.assertIn("misses any unread records", self.seek(f"--to={FUTURE}"))
+        self.assertEqual(self.drain(), [])
+
+    def test_a_move_forward_says_what_it_skips(self) -> None:
+        self.create()
+        self.append(numbers(1, 3))
+        for target, last, left in (("latest", "3", []), (f"{FUTURE} --forward", "3", []),
+                                   (self.offset_of("3"), "2", ["3"])):
+            self.assertEqual(self.seek("--to=earliest"), "")
+            self.assertIn(f"skips the unread records from offset {self.offset_of('1')} to "
+                          f"{self.offset_of(last)}\n", self.seek(f"--to={target}"))
+            self.assertEqual(self.drain(), left)
 
     def test_members_let_only_gone_positions_move(self) -> None:
         self.create(2)
@@ -120,7 +146,7 @@ class SeekTest(SeekCase):
         self.create(2)
         for options, reason in (("", "give one of"), ("--repair --to=latest", "give one of"),
                                 ("--skip=1", "--topic-id"), ("--to=soon", "earliest, latest"),
-                                ("--to=1", "one partition")):
+                                ("--to=1", "one partition"), ("--repair --forward", "a time")):
             self.stays(options, 2, reason)
         self.assertIn("the last partition is 1", self.seek("--repair", 3, ":2"))
         self.refuses(f"seek {self.topic} --group=absent --repair", 3, "does not exist")
@@ -162,6 +188,38 @@ class RestoredSeekTest(SeekCase):
         self.is_gone("RECORDS_LOST")
         self.follow(advice)
         self.assertEqual(self.drain(), numbers(1, 30))
+
+    def test_a_group_ahead_of_the_backup_continues_at_its_end(self) -> None:
+        self.create()
+        self.append(["saved"])
+        self.back_up()
+        self.append(["lost"] * 10)
+        self.drain()
+        self.restore()
+        self.append(numbers(1, 30))
+        self.follow(self.seek("--keep-offsets"))
+        self.assertEqual(self.drain(), numbers(1, 30))
+
+    def check_two_restores(self, new: list[str]) -> None:
+        self.create()
+        self.append(["saved"])
+        self.back_up()
+        self.append(["lost"] * 20)
+        self.drain()
+        self.restore()
+        self.append(new)
+        self.back_up()
+        self.restore()
+        self.seek("--keep-offsets")
+        self.stays("--repair", REFUSED, "--to=earliest")
+        self.seek("--to=earliest")
+        self.assertEqual(self.drain(), ["saved", *new])
+
+    def test_a_repair_skips_no_record_of_a_longer_log(self) -> None:
+        self.check_two_restores(numbers(1, 30))
+
+    def test_a_repair_skips_no_record_of_a_shorter_log(self) -> None:
+        self.check_two_restores(numbers(1, 5))
 
     def test_a_new_topic_keeps_no_offsets(self) -> None:
         self.create()
