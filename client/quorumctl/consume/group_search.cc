@@ -78,21 +78,53 @@ bool IsOutOfSight(const Error& error) {
          error.reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-// Adds the names of the topics that `group` may consume. `is_named`: the user says it is a group.
-std::optional<Error> FindInputNames(const GroupCalls& calls, const Topic& group, bool is_named,
-                                    const ReadableTopics& topics, std::set<std::string>* names) {
-  for (uint32_t index = 0; index < group.partition_count() && names->empty(); ++index) {
-    if (!is_named) {
-      const Result<PartitionSample> sample = SamplePartition(calls, {group.name(), index}, topics);
-      if (!sample.ok()) return sample.error();
-      if (sample.value() == PartitionSample::kOtherData) return std::nullopt;
-      if (sample.value() == PartitionSample::kEmpty) continue;
-    }
-    const KV positions(calls.client(), group.name(), KVOptions{calls.Call(), index});
-    const Result<std::vector<KeyEntry>> entries = positions.List("", {/*keys_only=*/true});
-    if (!entries.ok()) return entries.error();
-    for (const KeyEntry& entry : entries.value()) names->insert(entry.key);
+// The first partition that has values decides.
+Result<PartitionSample> SampleTopic(const GroupCalls& calls, const Topic& topic,
+                                    const ReadableTopics& topics) {
+  for (uint32_t index = 0; index < topic.partition_count(); ++index) {
+    Result<PartitionSample> sample = SamplePartition(calls, {topic.name(), index}, topics);
+    if (!sample.ok() || sample.value() != PartitionSample::kEmpty) return sample;
   }
+  return PartitionSample::kEmpty;
+}
+
+// A topic that may be a group.
+struct Candidate {
+  const Topic* topic = nullptr;
+  PartitionSample sample = PartitionSample::kOtherData;
+  // The topics that it may consume.
+  std::set<std::string> names = {};
+  std::vector<GroupLag> groups = {};
+  std::optional<Error> error = {};
+};
+
+// An input may have a position in only one partition, so this lists them all.
+void AddStoredNames(GroupCalls& calls, std::vector<Candidate>* candidates) {
+  std::vector<std::pair<Candidate*, uint32_t>> places;
+  for (Candidate& one : *candidates) {
+    if (one.sample != PartitionSample::kPositions) continue;
+    for (uint32_t i = 0; i < one.topic->partition_count(); ++i) places.emplace_back(&one, i);
+  }
+  std::vector<std::optional<Result<std::vector<KeyEntry>>>> listed(places.size());
+  calls.ForEach(places.size(), [&](size_t at) {
+    const auto [group, index] = places[at];
+    const KV positions(calls.client(), group->topic->name(), KVOptions{calls.Call(), index});
+    listed[at] = positions.List("", {/*keys_only=*/true});
+  });
+  for (size_t at = 0; at < places.size(); ++at) {
+    Candidate* const group = places[at].first;
+    const Result<std::vector<KeyEntry>>& entries = *listed[at];
+    if (entries.ok()) {
+      for (const KeyEntry& entry : entries.value()) group->names.insert(entry.key);
+    } else {
+      group->error = entries.error();
+    }
+  }
+}
+
+// Adds the inputs of the running members that a snapshot of keys may have stopped.
+std::optional<Error> AddMemberNames(const GroupCalls& calls, const Topic& group,
+                                    const ReadableTopics& topics, std::set<std::string>* names) {
   const Result<v1::Owners> owners =
       Admin(calls.client()).DescribeOwners(group.name(), "", calls.Call());
   if (!owners.ok()) return owners.error();
@@ -134,25 +166,34 @@ FoundGroups FindGroups(GroupCalls& calls, const std::string& input, const std::s
   }
   const Result<v1::DescribeCallerResponse> caller = admin.DescribeCaller(calls.Call());
   ReadableTopics topics;
-  std::vector<const Topic*> candidates;
+  std::vector<Candidate> candidates;
   for (const Topic& topic : listed.value()) {
     if (!MayReadTopic(caller, topic.name())) continue;
     topics[topic.name()] = &topic;
     const bool is_wanted = group.empty() || topic.name() == group;
-    if (is_wanted && !FindGroupFault(topic).has_value()) candidates.push_back(&topic);
+    if (is_wanted && !FindGroupFault(topic).has_value()) candidates.push_back({&topic});
   }
-  std::vector<std::vector<GroupLag>> groups(candidates.size());
-  std::vector<std::optional<Error>> errors(candidates.size());
   calls.ForEach(candidates.size(), [&](size_t at) {
-    std::set<std::string> names;
-    errors[at] = FindInputNames(calls, *candidates[at], !group.empty(), topics, &names);
-    const auto error = AddInputs(calls, *candidates[at], names, topics, input, &groups[at]);
-    if (error.has_value()) errors[at] = error;
+    Candidate& one = candidates[at];
+    Result<PartitionSample> sample = PartitionSample::kPositions;
+    if (group.empty()) sample = SampleTopic(calls, *one.topic, topics);
+    if (!sample.ok()) {
+      one.error = sample.error();
+    } else if (sample.value() != PartitionSample::kOtherData) {
+      one.sample = sample.value();
+      one.error = AddMemberNames(calls, *one.topic, topics, &one.names);
+    }
   });
-  for (size_t at = 0; at < candidates.size(); ++at) {
-    for (GroupLag& lag : groups[at]) found.groups.push_back(std::move(lag));
-    if (!errors[at].has_value() || IsOutOfSight(*errors[at])) continue;
-    found.failures.push_back({candidates[at]->name(), *errors[at]});
+  AddStoredNames(calls, &candidates);
+  calls.ForEach(candidates.size(), [&](size_t at) {
+    Candidate& one = candidates[at];
+    const auto error = AddInputs(calls, *one.topic, one.names, topics, input, &one.groups);
+    if (error.has_value()) one.error = error;
+  });
+  for (Candidate& one : candidates) {
+    for (GroupLag& lag : one.groups) found.groups.push_back(std::move(lag));
+    if (!one.error.has_value() || IsOutOfSight(*one.error)) continue;
+    found.failures.push_back({one.topic->name(), *one.error});
   }
   return found;
 }

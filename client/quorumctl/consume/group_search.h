@@ -2,8 +2,8 @@
 //
 // No node knows which topics are groups. A group is a compacted topic without a partitioner, and
 // has a position under the name of each input. List would make the nodes load the keys of every
-// such topic. So the search reads a few records of the first partition that has any, and lists that
-// partition only if one of them is a position.
+// such topic. So the search reads a few records of the first partition that has any, and lists the
+// topic only if one of them is a position.
 //
 // A member stores no position while a snapshot of keys stops it. So the inputs of running members
 // count too.

@@ -35,8 +35,9 @@ Examples:
 Rows:
   - With TOPIC and --group, each partition has a row.
   - Otherwise each group has a row for each input, with its worst state. -o json has the partitions.
-  - A group is found once a member has run, if you may read the group and its input. To check one
-    that has not run yet, name both.
+  - A group is found once it has stored a position, if you may read the group and its input. One
+    that a snapshot of keys has stopped before that is found only while a member runs. To check a
+    group without a position, name both.
 
 States:
   - current: no record follows the position.

@@ -5,6 +5,7 @@ usage: quorumctl_lag_test.py QUORUMD QUORUMCTL
 
 import json
 import re
+import signal
 
 import case_report
 from consume_case import GROUP, ConsumeCase
@@ -135,14 +136,27 @@ class LagTest(ConsumeCase):
         for words in (self.topic, f"--group={self.group}"):
             self.assertEqual(self.pairs(words, 10), [(self.group, self.topic)])
 
+    def test_an_input_with_a_position_in_only_a_later_partition_is_found(self):
+        self.create(2)
+        self.drain()
+        self.ctl("topic create sparse --partitions=2")
+        self.ctl(f'put {self.group}:1 sparse {{"offset":"5000"}}')
+        self.assertCountEqual(self.pairs(f"--group={self.group}", 10),
+                              [(self.group, self.topic), (self.group, "sparse")])
+        self.assertEqual(self.pairs("sparse", 10), [(self.group, "sparse")])
+
     def test_a_member_that_a_snapshot_stops_is_found(self):
         self.create(options="--keys --config=history.ms=1d")
         self.ctl(f"put {self.topic} key folded")
         self.ctl(f"backup {self.topic} --to={self.topic}.backup")
         self.ctl(f"restore --from={self.topic}.backup --replace")
-        self.start()
+        member = self.start()
         wait_until("the member fails", self.advice)
         self.assertEqual(self.pairs(self.topic, 10), [(self.group, self.topic)])
+        # Without a member, only both names find the group.
+        member.terminate()
+        self.ends(member, -signal.SIGTERM)
+        self.assertEqual(self.lag(10)[0]["state"], "gone")
 
     def test_owners_names_the_group_of_each_input(self):
         self.create()
