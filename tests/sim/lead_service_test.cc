@@ -59,7 +59,7 @@ class LeadServiceTest : public testing::Test {
     cluster_.Found();
     cluster_.RunFor(seconds(10));
     controller::TopicCreation creation{"jobs", 2, 3};
-    creation.config = {{"lead.timeout.ms", "60000"}};
+    creation.config = {{"lead.timeout.ms", "60000"}, {"lead.grace.ms", "300"}};
     Controller().ServeClient(creation, [this](const controller::ControllerResult& result) {
       ASSERT_EQ(result.error, controller::ControllerError::kNone) << result.message;
       first_ = {result.topic->id, 0};

@@ -29,20 +29,20 @@ class OutageTest(OperatorCase):
         cls.cluster.kill(3)
         cls.ctl("offsets orders")
 
-    def lacks_topics(self, command: str) -> set[bool]:
-        lines = self.ctl(f"{command} -o json").stdout.splitlines()
+    def lacks_topics(self, command: str, code: int = 1) -> set[bool]:
+        lines = self.ctl(f"{command} -o json", code).stdout.splitlines()
         return {json.loads(line).get("lacksTopics", False) for line in lines}
 
     def test_1_a_backup_that_lacks_a_topic_is_not_complete(self) -> None:
         self.ctl("backup --all --into=nightly --timeout=4s", 4)
         self.shell("tar -cf newest.tar -C nightly/$(ls nightly | tail -n 1) .")
-        self.assertEqual(self.lacks_topics(f"verify {self.whole} --complete"), {False})
+        self.assertEqual(self.lacks_topics(f"verify {self.whole} --complete", 0), {False})
         for backup in ("nightly", "newest.tar"):
             self.assertEqual(self.lacks_topics(f"verify {backup}"), {True})
             self.refuses(f"verify {backup} --complete", 1, "lacks")
 
         restore = "restore --all --from=nightly --replace --replicas=2"
-        said = self.ctl(restore).stderr
+        said = self.ctl(restore, 1).stderr
         self.assertRegex(said, r"\bjobs\b")
         self.assertIn(self.whole, said)
         self.assertEqual(self.values("orders"), ["paid"])

@@ -118,7 +118,7 @@ class LimitTest(HistoryCase):
         self.compact(keys)
         wait_until("the shortfall is exported", lambda: metric("shortfall") > 0, pause=0.2)
         self.assertAlmostEqual(metric("reach") + metric("shortfall"), 86_400, delta=600)
-        self.assertEqual(notes(), [("note", "The history is too short")])
+        self.assertEqual(notes(), [("warning", "The history is too short")])
         # The history is still short, but now it grows.
         self.ctl("topic alter cut --config=history.bytes=1GiB")
         wait_until("the shortfall ends", lambda: keys.put("k", "v") and metric("shortfall") == 0,

@@ -58,7 +58,7 @@ class GroupCase(unittest.TestCase):
         """Makes the test's topic. `home` coordinates it, and `away` relays."""
         self.topic = f"t{next(NUMBERS)}"
         self.partitions = partitions
-        config = {"timeout_ms": HOUR_MS, **settings}
+        config = {"timeout_ms": HOUR_MS, "grace_ms": 300, **settings}
         must(self.channel(1), "CreateTopic", name=self.topic, partitions=partitions,
              replicas=replicas,
              config={f"lead.{key.replace('_', '.')}": str(config[key]) for key in config})

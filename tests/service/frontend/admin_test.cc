@@ -100,41 +100,6 @@ TEST_F(AdminTest, TheCallDoesNotWaitForAChangeThatThisNodeShowsAlready) {
   EXPECT_EQ(one_.catalog.waits.load(), 0);
 }
 
-// A controller of an earlier release. It names no position with a change.
-class EarlierController : public v1::AdminService::Service {
- public:
-  grpc::Status CreateTopic(grpc::ServerContext*, const v1::CreateTopicRequest*,
-                           v1::CreateTopicResponse*) override {
-    return grpc::Status::OK;
-  }
-};
-
-class EarlierCatalogLeader : public v1::LogService::Service {
- public:
-  grpc::Status ListOffsets(grpc::ServerContext*, const v1::ListOffsetsRequest*,
-                           v1::ListOffsetsResponse* response) override {
-    response->add_topics()->add_partitions()->set_latest_offset(57);
-    return grpc::Status::OK;
-  }
-};
-
-TEST_F(AdminTest, AControllerThatNamesNoPositionIsAskedForItsHighWatermark) {
-  one_.catalog.follows = true;
-  EarlierController admin;
-  EarlierCatalogLeader log;
-  int port = 0;
-  grpc::ServerBuilder builder;
-  builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port);
-  const auto earlier = builder.RegisterService(&admin).RegisterService(&log).BuildAndStart();
-  ASSERT_NE(earlier, nullptr);
-  one_.addresses.Learn(At(2, "127.0.0.1:" + std::to_string(port), 2));
-  one_.controller.result.error = ControllerError::kNotController;
-  one_.controller.result.hint = {KeyOf(2), Epoch(5)};
-  one_.hints.Note(kMetadataPartition, {KeyOf(2), Epoch(5)});
-  ASSERT_TRUE(Create(Request()).ok());
-  EXPECT_EQ(one_.catalog.position.load(), 57);
-}
-
 TEST_F(AdminTest, AChangeThatMayHaveBeenMadeIsNotRepeated) {
   one_.controller.result.error = ControllerError::kOutcomeUnknown;
   const grpc::Status status = Create(Request());

@@ -111,6 +111,8 @@ TEST_F(TailRelayTest, TheStartAndTheEndOfATailSurviveItsMoves) {
   Append(1);
   std::vector<v1::TailRequest> requests(5, TailAt(0));
   requests[0].set_latest(true);
+  // This world has no unary calls, and so no ReadIndex.
+  requests[0].set_min_offset(0);
   requests[1].set_end_offset(5);
   requests[2].set_max_records(3);
   requests[3].set_as_text(true);
