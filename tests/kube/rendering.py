@@ -64,18 +64,26 @@ def upgrade(old: object, new: object, orphaned: bool = False) -> "subprocess.Com
     """Renders `new` against a mock apiserver, which has the StatefulSet of the values `old`, or
     only its first pod."""
     running = render(old)["StatefulSet", "quorum"]
-    pod = running["spec"]["template"] | {"apiVersion": "v1", "kind": "Pod"}
+    return install(new, {("Pod", "quorum-1"): running["spec"]["template"]}
+                   | ({} if orphaned else {("StatefulSet", "quorum"): running}))
+
+
+def install(values: object, existing: Objects) -> "subprocess.CompletedProcess[str]":
+    """Renders `values` against a mock apiserver, which has the objects `existing`."""
+    core = [{"name": f"{kind.lower()}s", "kind": kind, "namespaced": True}
+            for kind in ("Pod", "ConfigMap", "Secret", "PersistentVolumeClaim")]
     version = {"groupVersion": "apps/v1", "version": "v1"}
     resource = {"name": "statefulsets", "kind": "StatefulSet", "namespaced": True}
     pages = {
         "/version": {"major": "1", "minor": "34", "gitVersion": "v1.34.0"},
-        "/api/v1": {"groupVersion": "v1",
-                    "resources": [{"name": "pods", "kind": "Pod", "namespaced": True}]},
+        "/api/v1": {"groupVersion": "v1", "resources": core},
         "/apis": {"groups": [{"name": "apps", "versions": [version]}]},
         "/apis/apps/v1": {"groupVersion": "apps/v1", "resources": [resource]},
-        "/apis/apps/v1/namespaces/default/statefulsets/quorum": None if orphaned else running,
-        "/api/v1/namespaces/default/pods/quorum-1": pod,
     }
+    for (kind, name), found in existing.items():
+        api = "/apis/apps/v1" if kind == "StatefulSet" else "/api/v1"
+        pages[f"{api}/namespaces/default/{kind.lower()}s/{name}"] = (
+            {"apiVersion": "v1", "kind": kind} | found)
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self) -> None:
@@ -88,6 +96,7 @@ def upgrade(old: object, new: object, orphaned: bool = False) -> "subprocess.Com
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         done = helm("template", "--dry-run=server", "--kubeconfig=/dev/null", "--namespace=default",
-                    f"--kube-apiserver=http://127.0.0.1:{server.server_port}", "quorum", values=new)
+                    f"--kube-apiserver=http://127.0.0.1:{server.server_port}", "quorum",
+                    values=values)
         server.shutdown()
     return done

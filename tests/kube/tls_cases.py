@@ -3,8 +3,8 @@
 import unittest
 from typing import Any
 
-from rendering import (ACCEPTED, EVERYTHING, JWT, OWN_JWT, PLAIN, PROMETHEUS, SECRET, helm, jobs,
-                       node_pod, pods, render, upgrade)
+from rendering import (ACCEPTED, EVERYTHING, JWT, OWN_JWT, PLAIN, PROMETHEUS, SECRET, helm,
+                       install, jobs, node_pod, pods, render, upgrade)
 
 
 class DefaultsTest(unittest.TestCase):
@@ -70,6 +70,7 @@ class DefaultsTest(unittest.TestCase):
             ({"tls": {"certManager": True}}, {}, "has not generated"),
             (first_step, {}, "from accept to all"),
             ({}, {}, ACCEPTED),
+            ({}, {"tls": {"mode": "peers", "access": "audit"}}, ACCEPTED),
             (PLAIN, PLAIN, ACCEPTED),
             (PLAIN, first_step, ACCEPTED),
             (PLAIN | one, one | {"tls": SECRET}, ACCEPTED),
@@ -79,6 +80,34 @@ class DefaultsTest(unittest.TestCase):
     def test_pods_without_their_stateful_set_cannot_jump_either(self) -> None:
         self.assertIn("tls.generate=false", upgrade(PLAIN, {}, orphaned=True).stderr)
         self.assertIn(ACCEPTED, upgrade({}, {}, orphaned=True).stderr)
+
+    def test_a_reinstall_generates_no_certificate_for_an_earlier_cluster(self) -> None:
+        claim, marker = ("PersistentVolumeClaim", "data-quorum-1"), ("ConfigMap", "quorum-founded")
+        for left, values, error in (
+            ([claim, marker], {}, "tls.generate=false"),
+            ([claim, marker], PLAIN, ACCEPTED),
+            ([claim, marker], {"tls": SECRET}, ACCEPTED),
+            ([claim, marker], {"tls": {"mode": "accept", "access": "audit"}}, ACCEPTED),
+            ([claim, marker, ("Secret", "quorum-tls")], {}, ACCEPTED),
+            ([claim], {}, ACCEPTED),
+            ([marker], {}, ACCEPTED),
+            ([], {}, ACCEPTED),
+        ):
+            self.assertIn(error, install(values, {key: {} for key in left}).stderr, (left, values))
+
+    def test_leaving_the_generated_certificate_turns_nothing_off_by_accident(self) -> None:
+        policy, no_tokens = {"networkPolicy": {"enabled": True}}, {"jwt": {"kubernetes": False}}
+        for new, error in (
+            ({"tls": SECRET}, "Change the CA"),
+            ({"tls": {"certManager": True}}, "Change the CA"),
+            ({"tls": SECRET} | policy, "Change the CA"),
+            ({"tls": SECRET | OWN_JWT}, "Change the CA"),
+            ({"tls": SECRET | OWN_JWT} | policy, ACCEPTED),
+            ({"tls": SECRET | JWT} | policy, ACCEPTED),
+            ({"tls": SECRET | no_tokens, "networkPolicy": {"enabled": False}}, ACCEPTED),
+        ):
+            self.assertIn(error, upgrade({}, new).stderr, new)
+        self.assertIn(ACCEPTED, upgrade({"tls": SECRET}, {"tls": SECRET}).stderr)
 
 
 class TlsTest(unittest.TestCase):

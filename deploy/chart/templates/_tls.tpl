@@ -140,18 +140,41 @@ Argo CD, so this check may refuse an upgrade, but must never change an object.
   {{- $steps := dict "none" 0 "accept" 1 "dial" 2 "peers" 3 "all" 4 -}}
   {{- $distance := sub (get $steps $new) (get $steps $old) -}}
   {{- if and (eq $new "none") (ne $old "none") -}}
-    {{- fail "tls: a node that has run with TLS does not start without it; keep tls.generate, tls.secretName or tls.certManager" -}}
+    {{- fail "tls: a node that has run with TLS does not start without it; keep tls.generate, tls.secretName or tls.certManager. To serve plaintext clients, which then have full access, set tls.mode=peers,tls.access=audit" -}}
   {{- end -}}
+  {{- $generated := dig "metadata" "annotations" "quorum.io/certificate" "" $set -}}
   {{- if include "quorum.generates" $ -}}
     {{- if and (eq $old "none") (ne $new "accept") -}}
       {{- fail (printf "tls.generate: the running nodes have no TLS, and going from none to %s would lock their clients out; set tls.generate=false, or begin the migration with tls.mode=accept,tls.access=audit" $new) -}}
     {{- end -}}
-    {{- if and $set (ne $old "none") (not (dig "metadata" "annotations" "quorum.io/certificate" "" $set)) -}}
+    {{- if and $set (ne $old "none") (not $generated) -}}
       {{- fail "tls.secretName: the running nodes have a certificate that the chart has not generated; keep this value or tls.certManager" -}}
+    {{- end -}}
+  {{- else if $generated -}}
+    {{- $jwt := $.Values.tls.jwt -}}
+    {{- if or (eq (toString $.Values.networkPolicy.enabled) "auto") (and (eq (toString $jwt.kubernetes) "auto") (not $jwt.keysConfigMap)) -}}
+      {{- fail "tls.jwt.kubernetes, networkPolicy.enabled: without the generated certificate, auto turns service account tokens and the NetworkPolicy off; set both to true or false. For a certificate of another CA, first follow \"Change the CA\" in docs/operations/security.md" -}}
     {{- end -}}
   {{- end -}}
   {{- if and (gt (int (dig "spec" "replicas" $.Values.replicas $set)) 1) (gt (mul $distance $distance) 1) -}}
     {{- fail (printf "tls.mode: running nodes cannot go from %s to %s at once; upgrade through none, accept, dial, peers and all, one at a time" $old $new) -}}
+  {{- end -}}
+{{- else -}}
+  {{- include "quorum.checkReinstall" . -}}
+{{- end -}}
+{{- end }}
+
+{{/*
+Refuses to generate a certificate for the volumes of an uninstalled cluster. A first install that
+failed before its Job ran also leaves claims and no Secret, but it leaves no marker.
+*/}}
+{{- define "quorum.checkReinstall" -}}
+{{- $name := include "quorum.name" . -}}
+{{- $space := .Release.Namespace -}}
+{{- $secret := include "quorum.tlsSecret" . -}}
+{{- if and (include "quorum.generates" .) (ne .Values.tls.mode "accept") (lookup "v1" "ConfigMap" $space (printf "%s-founded" $name)) -}}
+  {{- if and (not (lookup "v1" "Secret" $space $secret)) (lookup "v1" "PersistentVolumeClaim" $space (printf "data-%s-1" $name)) -}}
+    {{- fail (printf "tls.generate: the claims of an earlier cluster exist without the Secret %s, and a new certificate would lock its clients out; if it had no TLS, set tls.generate=false, and otherwise set its tls.secretName or create the Secret again" $secret) -}}
   {{- end -}}
 {{- end -}}
 {{- end }}

@@ -35,9 +35,9 @@ def tell_secured(story: Story) -> None:
     story.await_turn()
     with story.step("install"):
         write_values(story)
-        space.follow("Make the certificates", namespace=space.name)
+        space.follow("Make the certificates")
         space.follow("Install with your certificate")
-        space.follow("Connect a pod with its service account", namespace=space.name)
+        space.follow("Connect a pod with its service account")
     survive(story)
 
 

@@ -33,7 +33,7 @@ def tell(story: Story) -> None:
             "cleanup.policy": "compact", "key.partitioner": "murmur2", "segment.bytes": "4MiB",
             "key.leases": True}})
         space.write_values(values)
-        space.follow("Make the certificates", namespace=space.name)
+        space.follow("Make the certificates")
         space.follow("Install with your certificate")
         nodes.await_whole(3)
     with story.step("a declared topic takes a key with a TTL"):

@@ -22,7 +22,7 @@ def tell_new(story: Story) -> None:
             space.follow("Without Helm")
         nodes.await_whole(3)
         nodes.ctl("topic create orders --partitions=6")
-        space.follow("Connect a pod with its service account", namespace=space.name)
+        space.follow("Connect a pod with its service account")
         story.start_load(has_client=True)
     with story.step("scale.sh: 3 to 4 to 3 nodes"):
         space.refused(f"deploy/scale.sh {space.name} 2", "usage")

@@ -39,11 +39,11 @@ def tell_secured(story: Story) -> None:
     with story.step("install the last release"):
         write_values(story)
         old = manual.unpack_last_release(space.folder / "old")
-        space.follow("Make the certificates", namespace=space.name)
+        space.follow("Make the certificates")
         install = manual.blocks()["Install with your certificate", 0].commands
         space.run(install.replace("deploy/chart", f"{old}/chart")
                   + ",tls.jwt.issuer=https://kubernetes.default.svc")
-        space.follow("Connect a pod with its service account", namespace=space.name)
+        space.follow("Connect a pod with its service account")
     survive(story, f"{UPGRADE} --reuse-values")
 
 

@@ -15,12 +15,12 @@ def tell(story: Story) -> None:
     space, nodes = story.space, story.nodes
     with story.step("install"):
         space.write_values(manual.example_values())
-        space.follow("Make the certificates", namespace=space.name)
+        space.follow("Make the certificates")
         space.follow("Install with your certificate")
         nodes.await_whole(3)
     story.await_turn()
     with story.step("a pod calls with the token of its service account"):
-        space.follow("Connect a pod with its service account", namespace=space.name)
+        space.follow("Connect a pod with its service account")
         load = story.start_load(has_client=True)
     with story.step("only grants open the client port"):
         check_grants(story)

@@ -28,7 +28,7 @@ def tell(story: Story) -> None:
     with story.step("a stranger's pod is denied"):
         deny_stranger(story)
     with story.step("clients connect as the manual says"):
-        space.follow("Connect a pod with its service account", namespace=space.name)
+        space.follow("Connect a pod with its service account")
         story.start_load(has_client=True)
         space.follow("Connect from your machine")
     credentials = space.run(CREDENTIALS)
