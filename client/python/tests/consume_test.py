@@ -6,6 +6,7 @@ import itertools
 import json
 import logging
 import queue
+import runpy
 import subprocess
 import sys
 import threading
@@ -408,6 +409,20 @@ class ExamplesTest(WithNode):
         self.assertEqual({one.name: one.read_text() for one in files.iterdir()}, {"acme.a": "s"})
         copy.terminate()
         self.assertEqual(copy.wait(), 0)
+
+    def test_a_cancelled_worker_of_the_control_plane_waits_for_its_effect(self) -> None:
+        async def cancel() -> None:
+            worker = asyncio.create_task(example["in_thread"](lambda: go.wait(WAIT)))
+            await asyncio.sleep(0)
+            worker.cancel()
+            done, _ = await asyncio.wait([worker], timeout=0.2)
+            go.set()
+            await asyncio.wait([worker])
+            self.assertEqual((done, worker.cancelled()), (set(), True))
+
+        example = runpy.run_path(str(ROOT / "client/examples/python/control_plane.py"))
+        go = threading.Event()
+        asyncio.run(cancel())
 
 
 if __name__ == "__main__":

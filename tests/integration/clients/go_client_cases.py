@@ -133,6 +133,9 @@ class Cases(unittest.TestCase):
         run("go test -count=1 ./locks", Path(ROOT, "client", "examples", "go"),
             QUORUMD=self.quorumd, QUORUMCTL=self.quorumctl)
 
+    def test_queue_of_the_reconciler(self) -> None:
+        run("go test -count=1 ./controlplane", Path(ROOT, "client", "examples", "go"))
+
     def test_tutorial_and_the_controller_of_the_readme(self) -> None:
         run("go mod download", Path(ROOT, "client", "examples", "go"))
         programs = f"{self.quorumd} {self.quorumctl}"

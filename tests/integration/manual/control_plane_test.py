@@ -5,6 +5,7 @@ usage: control_plane_test.py QUORUMD QUORUMCTL PYTHON
 PYTHON has the packages that the Python library needs.
 """
 
+import json
 import os
 import re
 import shutil
@@ -66,20 +67,77 @@ class ControlPlaneTest(unittest.TestCase):
         self.bash("wait $second")
         self.assertEqual(os.listdir(self.clone / ".quorum/world"), [])
 
+    def check_reconciler(self) -> None:
+        self.bash("""
+            put() { ./dev ctl put tenants acme/$1 "{\\"spec\\":\\"$2\\"}"; }
+            hear() { until grep "$1" reconciled; do sleep 0.1; done; }
+            $reconciler 127.0.0.1:7101 third .quorum/world &>reconciled & third=$!
+        """)
+        self.check_that_a_failing_object_starves_no_other()
+        self.check_that_a_refused_status_ends_no_shard()
+        self.check_that_the_fields_of_others_stay()
+        self.check_that_a_slow_object_has_one_worker_and_delays_no_other()
+        self.check_that_fencing_ends_the_shard()
+        self.bash("kill $third && wait $third")
+
     def check_that_a_failing_object_starves_no_other(self) -> None:
         self.bash("""
             mkdir -p .quorum/world/acme.bad/obstacle
-            for name in bad good; do ./dev ctl put tenants acme/$name '{"spec":"small"}'; done
-            $reconciler 127.0.0.1:7101 third .quorum/world >reconciled & third=$!
-            until grep 'acme/bad: failed' reconciled && grep 'acme/good: ready' reconciled; do
-              sleep 0.1
-            done
+            put bad small
+            put good small
+            hear 'acme/bad: failed'
+            hear 'acme/good: ready'
             rm -r .quorum/world/acme.bad
-            until ./dev ctl get tenants acme/bad | grep status; do sleep 0.1; done
-            kill $third
-            wait $third
+            hear 'acme/bad: ready'
         """)
         self.assertEqual((self.clone / ".quorum/world/acme.bad").read_text(), "small")
+
+    def check_that_a_refused_status_ends_no_shard(self) -> None:
+        # The status repeats the spec, so the first object would grow beyond 1 MiB.
+        for name, value in [("large", json.dumps({"spec": "x" * 600_000})), ("text", "no JSON"),
+                            ("deep", "[" * 100_000), ("null", '{"spec":null}')]:
+            (self.clone / "value").write_text(value)
+            self.bash(f"./dev ctl put tenants acme/{name} <value; hear 'acme/{name}: failed'")
+        printed = self.bash("""
+            put neighbour small
+            hear 'acme/neighbour: ready'
+            put large repaired
+            hear 'acme/large: ready'
+            cat reconciled
+        """)
+        self.assertRegex(printed, "acme/large: failed.*RECORD_TOO_LARGE")
+        self.assertNotRegex(printed, "restart|has ended")
+
+    def check_that_the_fields_of_others_stay(self) -> None:
+        fields = '"id":9007199254740993,"rates":[{"a":0.12345678901234567890123}],"spec":"small"'
+        self.bash(f"""
+            ./dev ctl put tenants acme/numbers '{{{fields}}}'
+            hear 'acme/numbers: ready'
+            ./dev ctl get tenants acme/numbers
+        """, f'{{{fields},"status":"small"}}')
+
+    def check_that_a_slow_object_has_one_worker_and_delays_no_other(self) -> None:
+        file = self.clone / ".quorum/world/acme.slow"
+        # A writer waits until the pipe has a reader.
+        os.mkfifo(file)
+        self.bash("put slow old; put quick small; hear 'acme/quick: ready'")
+        file.rename(self.clone / "pipe")
+        self.bash("put slow new; put later small; hear 'acme/later: ready'")
+        self.assertFalse(file.exists())
+        self.assertEqual(self.bash("cat pipe"), "old")
+        self.bash("hear 'acme/slow: ready with new'")
+        self.assertEqual(file.read_text(), "new")
+
+    def check_that_fencing_ends_the_shard(self) -> None:
+        printed = self.bash("""
+            call LogService/Get <<<'{"topic":"tenants","partitionCount":4,"key":"acme/good"}' |
+              jq '{topic: "tenants", partition, name: "lead"}' | call LogService/InitProducer
+            put fenced small
+            hear 'acme/fenced: ready'
+            cat reconciled
+        """)
+        self.assertRegex(printed, r"the shard tenants:\d has ended: ")
+        self.assertNotIn("acme/fenced: failed", printed)
 
     def check_that_only_a_deletion_is_shown_as_one(self) -> None:
         self.bash(r"""
@@ -92,7 +150,7 @@ class ControlPlaneTest(unittest.TestCase):
     def test_with_go(self) -> None:
         self.start_cluster()
         self.check_page(BLOCKS)
-        self.check_that_a_failing_object_starves_no_other()
+        self.check_reconciler()
         self.check_that_only_a_deletion_is_shown_as_one()
 
     def test_with_python(self) -> None:
@@ -105,7 +163,7 @@ class ControlPlaneTest(unittest.TestCase):
         python.chmod(0o755)
         choice = Block(dict(FENCED.findall(PAGE))["sh"], [])
         self.check_page([choice if "reconciler=" in block.commands else block for block in BLOCKS])
-        self.check_that_a_failing_object_starves_no_other()
+        self.check_reconciler()
 
     def test_the_quotes_are_parts_of_the_programs(self) -> None:
         def stripped(text: str) -> str:

@@ -7,6 +7,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,10 +20,12 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 
 	quorum "github.com/quorum-log/quorum/client/go"
 )
+
+// A shard reconciles so many objects at a time.
+const workers = 16
 
 var isObject = regexp.MustCompile(`^[a-z0-9-]+/[a-z0-9-]+$`).MatchString
 
@@ -32,88 +35,69 @@ func reconcile(ctx context.Context, directory string, shard *quorum.Shard, key s
 	if !found || !shard.Held() {
 		return nil
 	}
-	var fields map[string]any
-	err := json.Unmarshal(old, &fields)
-	spec, hasSpec := fields["spec"].(string)
-	if err != nil || !hasSpec {
+	var fields map[string]json.RawMessage // unlike any, this rounds no number of the API
+	var spec *string
+	if json.Unmarshal(old, &fields) != nil || json.Unmarshal(fields["spec"], &spec) != nil ||
+		spec == nil {
 		return errors.New("the object has no spec")
 	}
 	file := filepath.Join(directory, strings.ReplaceAll(key, "/", "."))
-	if fields["deleting"] == true {
+	if string(fields["deleting"]) == "true" {
 		if err := os.Remove(file); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		if _, err = shard.CompareAndDelete(ctx, key, old); err == nil { // the key outlives the file
+		_, err := shard.CompareAndDelete(ctx, key, old) // the key outlives the file
+		if err == nil {
 			fmt.Printf("%s: deleted\n", key)
 		}
 		return err
 	}
-	if err := os.WriteFile(file, []byte(spec), 0o666); err != nil || fields["status"] == spec {
+	err := os.WriteFile(file, []byte(*spec), 0o666)
+	if err != nil || bytes.Equal(fields["status"], fields["spec"]) {
 		return err
 	}
-	fields["status"] = spec
+	fields["status"] = fields["spec"]
 	value, _ := json.Marshal(fields)
 	// Unlike Put, this erases no write of the API.
 	if _, err = shard.CompareAndSet(ctx, key, old, value); err == nil {
-		fmt.Printf("%s: ready with %s\n", key, spec)
+		fmt.Printf("%s: ready with %s\n", key, *spec)
 	}
 	return err
 }
 
-// queue is the set of a partition's keys that need a look.
-type queue struct {
-	keys   sync.Map
-	filled chan struct{}
-}
-
-func (q *queue) add(key string) {
-	q.keys.Store(key, nil)
-	select {
-	case q.filled <- struct{}{}:
-	default:
+// work reconciles one object after the other, until the shard ends. Fencing and an unknown outcome
+// end the shard, and with it the context. Any other error belongs to its object.
+func work(ctx context.Context, directory string, shard *quorum.Shard, q *queue) {
+	for key, ok := q.take(ctx); ok; key, ok = q.take(ctx) {
+		err := reconcile(ctx, directory, shard, key)
+		// After a conflict, the API's change queues the key again.
+		failed := err != nil && !errors.Is(err, quorum.ErrConflict) && shard.Held()
+		if failed {
+			fmt.Printf("%s: failed, will retry: %v\n", key, err)
+		}
+		q.finish(key, failed)
 	}
-}
-
-type retry struct {
-	pause time.Duration
-	timer *time.Timer
 }
 
 // control runs while this copy owns the shard.
-func control(ctx context.Context, directory string, shard *quorum.Shard, q *queue) error {
+func control(ctx context.Context, directory string, shard *quorum.Shard, q *queue) {
 	for key := range shard.Table().All() {
 		q.add(key)
 	}
-	for retries := map[string]retry{}; ctx.Err() == nil; {
-		for queued := range q.keys.Range {
-			key := queued.(string)
-			q.keys.Delete(key)
-			last, failedBefore := retries[key]
-			if delete(retries, key); failedBefore {
-				last.timer.Stop()
-			}
-			switch err := reconcile(ctx, directory, shard, key); {
-			case err == nil, errors.Is(err, quorum.ErrConflict): // the API's change queues the key again
-			case errors.Is(err, quorum.ErrRefused), errors.Is(err, quorum.ErrUnknown):
-				return err
-			default:
-				pause := min(max(2*last.pause, 100*time.Millisecond), 5*time.Second)
-				retries[key] = retry{pause, time.AfterFunc(pause, func() { q.add(key) })}
-				fmt.Printf("%s: failed, will retry: %v\n", key, err)
-			}
-		}
-		select {
-		case <-q.filled:
-		case <-ctx.Done():
-		}
+	var group sync.WaitGroup
+	for range workers {
+		group.Go(func() { work(ctx, directory, shard, q) })
 	}
-	return nil
+	group.Wait() // no worker may run beside those of the partition's next shard
+	if cause := context.Cause(ctx); !errors.Is(cause, quorum.ErrRevoked) {
+		log.Printf("the shard tenants:%d has ended: %v", shard.Partition(), cause)
+	}
 }
 
 func lead(ctx context.Context, client *quorum.Client, member, directory string) error {
 	var queues sync.Map
 	queueOf := func(partition uint32) *queue {
-		q, _ := queues.LoadOrStore(partition, &queue{filled: make(chan struct{}, 1)})
+		q, _ := queues.LoadOrStore(partition, newQueue())
 		return q.(*queue)
 	}
 	options := &quorum.LeadOptions{Member: member, RestartOnError: true,
@@ -122,7 +106,8 @@ func lead(ctx context.Context, client *quorum.Client, member, directory string) 
 			return quorum.TableOptions{Keep: isObject, OnChange: func(key string, _ []byte) { q.add(key) }}
 		}}
 	return client.LeadWith(ctx, "tenants", options, func(ctx context.Context, s *quorum.Shard) error {
-		return control(ctx, directory, s, queueOf(s.Partition()))
+		control(ctx, directory, s, queueOf(s.Partition()))
+		return nil
 	})
 }
 
