@@ -37,7 +37,7 @@ from ._kv_values import Changes, Condition, Entry, Put
 from ._partitioner import partition_of_key
 from ._plain import Client, Table, Tail, TailMany, connect
 from ._plain_kv import KV, Lock, Watch
-from ._plain_lead import Shard
+from ._plain_lead import Shard, ShardTable
 from ._plain_producer import Producer
 from ._rows import TableView
 from ._v1 import history_pb2, key_pb2
@@ -88,6 +88,7 @@ __all__ = [
     "RefusedError",
     "Reset",
     "Shard",
+    "ShardTable",
     "SnapshotEnd",
     "SnapshotPiece",
     "Table",

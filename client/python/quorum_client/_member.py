@@ -20,6 +20,7 @@ from typing import Any, TypeAlias
 import grpc
 
 from ._attempts import ENDLESS_SECONDS
+from ._barrier import Barrier
 from ._errors import QuorumError, RefusedError
 from ._feeds import Feeds
 from ._gatherer import Gatherer
@@ -221,7 +222,7 @@ class Member:
         if self._lease_timer is not None:
             self._lease_timer.cancel()
         for shard in self._shards.values():
-            shard.lose()
+            shard.lose("the member has stopped")
         return []
 
     async def _run_session(self) -> None:
@@ -285,9 +286,9 @@ class Member:
         for grant in message.grant.partitions:
             self._on_grant(grant)
         for shard in self._named(message.revoke.partitions):
-            shard.end()
+            shard.end("the coordinator has revoked it")
         for shard in self._named(message.lost.partitions):
-            self._lose(shard)
+            self._lose(shard, "the coordinator has taken it")
 
     def _on_joined(self, joined: LeadResponse.Joined) -> None:
         self._topic_id = joined.topic_id or None
@@ -299,7 +300,7 @@ class Member:
 
     def _keep_only(self, claims: list[ShardCore]) -> None:
         for shard in set(self._shards.values()).difference(claims):
-            self._lose(shard)
+            self._lose(shard, "the coordinator has not confirmed it after a new join")
         self._on_standby([], list(self._standby))
 
     def _on_standby(self, add: Iterable[int], remove: Iterable[int]) -> None:
@@ -317,7 +318,7 @@ class Member:
             _LOG.warning("%s: the lease expired, so all shards are lost", self._join.topic)
         for shard in self._shards.values():
             if shard.work is not None or self._leaving.is_set():
-                shard.lose()
+                shard.lose("the lease has expired")
             else:
                 shard.wake()
 
@@ -332,10 +333,14 @@ class Member:
             return
         partition = grant.partition
         if partition in self._shards:
-            self._lose(self._shards[partition])
+            self._lose(self._shards[partition], "a newer grant has replaced it")
         self._forget_standby(partition)
         replica = self._use_replica(partition)
-        shard = ShardCore(self._join.topic, grant, replica, self._lease, self._make_producer)
+        barrier = Barrier(self._nodes, self._join.topic, partition)
+        shard = ShardCore(
+            self._join.topic, grant, replica, self._lease, barrier, self._timeout,
+            self._make_producer,
+        )
         self._shards[partition] = shard
         self._tasks.add(task := asyncio.create_task(self._own(shard)))
         task.add_done_callback(self._tasks.discard)
@@ -361,7 +366,7 @@ class Member:
         is_usual = error.reason == "PRODUCER_FENCED" or (
             awaited and not isinstance(error, RefusedError)
         )
-        shard.end()
+        shard.end(f"an append has failed: {error}", warn=is_usual)
         if not is_usual:
             pause = self._pauses.note_failure(partition)
             _LOG.error("a failed append has ended the shard %s:%d; restarting in %g s: %s",
@@ -380,7 +385,7 @@ class Member:
             await shard.wait()
             await shard.finish_sends()
         finally:
-            shard.lose()
+            shard.lose("the member has stopped")
         self._release(shard)
 
     async def _call(self, shard: ShardCore) -> None:
@@ -401,7 +406,7 @@ class Member:
         # An append that fails because the grant is over is no fault of the function.
         if shard.is_active() or not _is_of_quorum(error):
             self._fail(shard.grant.partition, error, isinstance(error, Exception))
-        shard.end()
+        shard.end("its function has failed")
 
     def _on_hang(self, shard: ShardCore, work: asyncio.Task[BaseException | None]) -> None:
         partition = shard.grant.partition
@@ -415,7 +420,7 @@ class Member:
             if not self.has_left():
                 self._session.send(LeadRequest(leave=LeadRequest.Leave()))
             self._hung.add(work)
-            shard.lose()
+            shard.lose("its function hangs")
             self._release(shard)
         self._notify(partition, error)
 
@@ -445,9 +450,9 @@ class Member:
         self._finished.add(shard)
         self._stop_if_done()
 
-    def _lose(self, shard: ShardCore) -> None:
+    def _lose(self, shard: ShardCore, cause: str) -> None:
         del self._shards[shard.grant.partition]
-        shard.lose()
+        shard.lose(cause, warn=True)
         self._review(shard.grant.partition)
 
     def _report_soon(self) -> None:
@@ -464,7 +469,7 @@ class Member:
         if not done or self._session.send(LeadRequest(release=release)):
             self._finished.clear()
             for shard in done:
-                self._lose(shard)
+                self._lose(shard, "it was released")
 
     # --- rows ---
 
@@ -507,10 +512,10 @@ class Member:
             self.stop(error)
         elif error is not None:
             # After RECORDS_LOST, the rows hold records that a recovery has given up.
-            if error.reason != "RECORDS_LOST":
+            if not (recovered := error.reason == "RECORDS_LOST"):
                 self._fail(partition, error, may_restart=True)
             if partition in self._shards:
-                self._shards[partition].lose()
+                self._shards[partition].lose(f"its table has failed: {error}", warn=recovered)
             self._drop_replica(partition)
             self._review(partition)
         elif partition in self._unready and (replica is None or replica.feed.caught_up):

@@ -143,7 +143,7 @@ class PartitionConsumer:
                 await asyncio.wait([task])
         shard.when_lost.remove_done_callback(cancel)
         if task.cancelled():
-            shard.lose()
+            shard.lose("its consumer was cancelled")
         else:
             task.result()
 

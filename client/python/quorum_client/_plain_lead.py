@@ -11,11 +11,32 @@ from typing import Any
 
 from ._client import ClientCore
 from ._member import LeadOptions, Member
+from ._rows import TableView
 from ._shard import ShardBase, ShardCore
 from ._thread import LoopThread, Result
 from ._values import Committed, Data, Headers, NewRecord, check_wait
 
 _STOP_POLL_SECONDS = 0.1
+
+
+class ShardTable(TableView):
+    """The table of a shard."""
+
+    def __init__(self, core: ShardCore, thread: LoopThread) -> None:
+        super().__init__(core.table_rows())
+        self._core = core
+        self._thread = thread
+
+    def sync(self, timeout: float | None = None) -> None:
+        """Waits until the table has every append that was acknowledged before this call, such as a
+        write of `KV`. The timeout is the client's by default, and does not end the shard.
+
+        Raises:
+            FencedError: The shard is lost.
+            RefusedError: No leader has named the end of the log in time.
+            TimeoutError: The table has not reached that end in time.
+        """
+        self._thread.run(self._core.sync(timeout))
 
 
 class Shard(ShardBase):
@@ -30,6 +51,12 @@ class Shard(ShardBase):
     def __init__(self, core: ShardCore, thread: LoopThread) -> None:
         super().__init__(core)
         self._thread = thread
+
+    @property
+    def table(self) -> ShardTable:
+        """The last value of each key. It has all records of earlier owners, and follows the log.
+        If the table fails, the shard ends, and each use of the table raises that error."""
+        return ShardTable(self._core, self._thread)
 
     def wait(self, timeout: float | None = None) -> bool:
         """Waits until the function must return, and then gives True. False: the time is over."""

@@ -4,6 +4,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import copy
+import logging
 import math
 import threading
 import time
@@ -14,15 +15,16 @@ from typing import Any
 import grpc
 
 from ._append import Append
+from ._barrier import Barrier
 from ._errors import ConflictError, FencedError, QuorumError, RefusedError
 from ._lane import number_of
 from ._link import Overdue
 from ._producer import ProducerCore
 from ._replica import Replica
-from ._rows import TableView
 from ._v1 import lead_pb2
-from ._values import Committed, Data, KeyState, NewRecord, to_bytes
+from ._values import Committed, Data, KeyState, NewRecord, check_timeout, to_bytes
 
+_LOG = logging.getLogger("quorum_client")
 # A shard is given up if its table does not show a committed append within this time.
 _TABLE_LAG_SECONDS = 30.0
 # The pauses of a compare-and-set whose refusal names no offset for which the table could wait.
@@ -49,12 +51,16 @@ class ShardCore:
         grant: lead_pb2.LeadResponse.Grant.Partition,
         replica: Replica | None,
         lease: Lease,
+        barrier: Barrier,
+        timeout: float,
         make_producer: Callable[["ShardCore"], ProducerCore],
     ) -> None:
         self.topic = topic
         self.grant = grant
         self.replica = replica
         self._lease = lease
+        self._barrier = barrier
+        self._timeout = timeout
         # The user's function, from its start.
         self.work: asyncio.Task[BaseException | None] | None = None
         self.ended = threading.Event()
@@ -74,10 +80,14 @@ class ShardCore:
             partition=grant.partition, token=grant.token, leader_epoch=grant.leader_epoch
         )
 
-    def end(self) -> None:
-        """Stops the function. Its appends go on, so that it can write a last record."""
+    def end(self, cause: str, warn: bool = False) -> None:
+        """Stops the function. Its appends go on, so that it can write a last record.
+
+        `warn`: the end was not planned, and nothing else reports its cause."""
         if self.ended.is_set():
             return
+        _LOG.log(logging.WARNING if warn else logging.INFO, "the shard %s:%d has ended: %s",
+                 self.topic, self.grant.partition, cause)
         self.ended.set()
         self._over.set_result(None)
         self.wake()
@@ -87,17 +97,20 @@ class ShardCore:
         elif self.work is not None:
             self.work.cancel()
 
-    def lose(self) -> None:
+    def lose(self, cause: str, warn: bool = False) -> None:
         """Also ends the appends that wait, and refuses all later ones."""
         if self.lost.is_set():
             return
         self.lost.set()
         self.when_lost.set_result(None)
-        self.end()
+        self.end(cause, warn)
         self.wake()
+        self.producer.stop(self._fenced())
+        self._barrier.stop(self._fenced())
+
+    def _fenced(self) -> FencedError:
         text = f"this member no longer owns {self.topic}:{self.grant.partition}"
-        code = grpc.StatusCode.FAILED_PRECONDITION
-        self.producer.stop(FencedError(text, code, "PRODUCER_FENCED"))
+        return FencedError(text, grpc.StatusCode.FAILED_PRECONDITION, "PRODUCER_FENCED")
 
     def is_active(self) -> bool:
         return not self.ended.is_set() and self._lease.holds()
@@ -130,6 +143,21 @@ class ShardCore:
         if self.replica is None:
             raise RuntimeError("the shard has no table, because lead was called with table=False")
         return self.replica
+
+    async def sync(self, timeout: float | None) -> None:
+        deadline = time.monotonic() + check_timeout(self._timeout if timeout is None else timeout)
+        topic_id = self.table_rows().rows().position.topic_id
+        if not self.lost.is_set():
+            end = await self._barrier.end(deadline)
+            if None not in (topic_id, end.topic_id) and topic_id != end.topic_id:
+                text = f"the topic {self.topic} was restored or recreated"
+                raise RefusedError(text, grpc.StatusCode.FAILED_PRECONDITION, "TOPIC_REPLACED")
+            try:
+                await self._catch_up(end.offset, deadline)
+            except RefusedError as late:
+                raise TimeoutError(late.message) from None
+        if self.lost.is_set():
+            raise self._fenced()
 
     async def changes(self) -> AsyncGenerator[list[bytes], None]:
         replica = self.table_rows()
@@ -212,7 +240,7 @@ class ShardCore:
             elif ends_by_cancel and self.ended.is_set() and not was_ended:
                 await self._finish_after_revoke(future)
             else:
-                self.lose()
+                self.lose("an append was cancelled after it was sent", warn=True)
             raise
 
     def prepare_send(
@@ -243,7 +271,7 @@ class ShardCore:
             async with asyncio.timeout(seconds):
                 await self.producer.drain(check, only_sends=True)
         except TimeoutError:
-            self.lose()
+            self.lose("its client has closed")
             await self.producer.flush(check)
 
     async def _finish(self, future: asyncio.Future[Committed]) -> Committed:
@@ -256,7 +284,7 @@ class ShardCore:
             async with asyncio.timeout(_TABLE_LAG_SECONDS):
                 await self._reach(offset, self.lost.is_set)
         except TimeoutError:
-            self.lose()
+            self.lose(f"its table has lacked an append for {_TABLE_LAG_SECONDS:g} s", warn=True)
 
     async def _finish_after_revoke(self, future: asyncio.Future[Committed]) -> None:
         try:
@@ -264,7 +292,7 @@ class ShardCore:
             with contextlib.suppress(QuorumError):
                 await self._finish(future)
         except asyncio.CancelledError:
-            self.lose()
+            self.lose("an append was cancelled after a revoke")
             raise
 
     async def _reach(self, offset: int, gives_up: Callable[[], bool]) -> None:
@@ -290,12 +318,6 @@ class ShardBase:
         self.partition = core.grant.partition
         self.token = core.grant.token
         self.leader_epoch = core.grant.leader_epoch
-
-    @property
-    def table(self) -> TableView:
-        """The last value of each key. It has all records of earlier owners, and follows the log.
-        If the table fails, the shard ends, and each use of the table raises that error."""
-        return TableView(self._core.table_rows())
 
     @property
     def active(self) -> bool:

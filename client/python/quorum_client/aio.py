@@ -30,6 +30,7 @@ from collections.abc import (
 from typing import Any, Self
 
 from ._aio_kv import KV, Lock, Watch
+from ._aio_lead import Shard, ShardTable
 from ._backlog import BATCH_RECORDS
 from ._client import ClientCore
 from ._consume_values import Batch, ConsumeOptions, GroupStart, calls_in_task
@@ -40,7 +41,7 @@ from ._member import LeadOptions
 from ._producer import BATCH_BYTES, BUFFER_BYTES, ProducerCore
 from ._reader import Reader, TailBase
 from ._rows import TABLE_BYTES, TableView
-from ._shard import ShardBase, ShardCore
+from ._shard import ShardCore
 from ._table import TableCore
 from ._tail_many import ManyCore, Starts, TailManyBase
 from ._unheard import AioSendFuture
@@ -69,6 +70,7 @@ __all__ = [
     "Lock",
     "Producer",
     "Shard",
+    "ShardTable",
     "Table",
     "Tail",
     "TailMany",
@@ -229,7 +231,7 @@ class Client(_Opens):
     async def lead(
         self,
         topic: str,
-        function: Callable[["Shard"], Awaitable[object]],
+        function: Callable[[Shard], Awaitable[object]],
         *,
         name: str = "lead",
         member: str | None = None,
@@ -418,53 +420,6 @@ class Producer:
         if not self._core.offer(append):
             await self._core.admit(append)
         return future
-
-
-class Shard(ShardBase):
-    """A partition that this member owns, for one call of its function."""
-
-    async def wait(self) -> None:
-        """Waits until the shard has ended. The function's own task is cancelled instead."""
-        await self._core.wait()
-
-    async def put(self, key: Data, value: Data | None, *, headers: Headers = ()) -> Committed:
-        """Appends a record. The value None deletes the key. When this returns, the table has the
-        record, or all later appends are refused. Appends of several tasks share batches.
-
-        A call that is cancelled after it was sent, for example by `asyncio.timeout`, ends the
-        shard, because it may still commit. Only the cancellation by a revoke lets it finish.
-
-        This overwrites what other writers, such as `KV`, have stored since you read the key. Use
-        `compare_and_set` for a key that others write too."""
-        return await self.append_all([NewRecord(value, key, headers)])
-
-    async def compare_and_set(
-        self, key: Data, old: Data | None, value: Data | None, *, also: Iterable[NewRecord] = ()
-    ) -> Committed:
-        """Like `put`, but raises ConflictError unless the key has the value `old`, where None means
-        absent. The shard goes on after a conflict. The values of `also` are not compared."""
-        return await self._core.compare_and_set(key, old, value, list(also), ends_by_cancel=True)
-
-    async def append_all(self, records: Iterable[NewRecord]) -> Committed:
-        """Like `put`, for several records. The log gets all of them in a row, or none."""
-        return await self._core.append(list(records), ends_by_cancel=True)
-
-    async def send(self, *records: NewRecord) -> asyncio.Future[Committed]:
-        """Begins an append of all these records or none, and returns the future of its outcome.
-        The first send that fails ends the shard, and all later appends are refused."""
-        future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
-        append = self._core.prepare_send(records, future)
-        if not self._core.producer.offer(append):
-            await self._core.producer.admit(append)
-        return future
-
-    async def flush(self) -> None:
-        """Waits for all earlier sends, as `put` does. Raises the error of one that has failed."""
-        await self._core.flush()
-
-    def changes(self) -> AsyncGenerator[list[bytes], None]:
-        """Yields all keys of the table, and then the keys that have changed since the last time."""
-        return self._core.changes()
 
 
 def _forget(loop: asyncio.AbstractEventLoop, client: ClientCore, reader: Reader | ManyCore) -> None:

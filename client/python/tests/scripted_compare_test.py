@@ -88,8 +88,10 @@ class CompareTest(scripts.Scripted):
             fail("UNAVAILABLE")(context)
 
         self.begin()
-        updating = self.update(lose_answer, MISMATCH)
-        self.assertIsInstance(updating.exception(WAIT), UnknownOutcomeError)
+        with self.assertLogs("quorum_client", "WARNING") as logs:
+            updating = self.update(lose_answer, MISMATCH)
+            self.assertIsInstance(updating.exception(WAIT), UnknownOutcomeError)
+        self.assertRegex(logs.output[-1], "t:0 has ended: .*unknown.*OFFSET_MISMATCH")
         self.assert_released(self.talk, 0, 9)
         (_, first), (_, second) = self.node.requests
         self.assertEqual(first, second)

@@ -119,6 +119,7 @@ class ScriptedNode:
         self.describes: collections.deque[Step] = collections.deque()
         self.barriers: collections.deque[Step] = collections.deque()
         self.barrier_count = 0
+        self.log_end = 0
         self.watches: collections.deque[list[Any]] = collections.deque()
         self.appends: collections.deque[Step] = collections.deque()
         self.tails: collections.deque[list[Any]] = collections.deque()
@@ -203,7 +204,8 @@ class ScriptedNode:
         self.barrier_count += 1
         if self.barriers:
             self.barriers.popleft()(context)
-        topic = {"topic_id": 7, "partitions": [{"leader_id": self.leader_id}]}
+        end = {"leader_id": self.leader_id, "latest_offset": self.log_end}
+        topic = {"topic_id": 7, "partitions": [end]}
         return log_pb2.ListOffsetsResponse(topics=[topic]).SerializeToString()
 
     def _get(self, data: bytes, context: Any) -> bytes:

@@ -12,7 +12,7 @@ from unittest import mock
 import case_report
 import quorum_client as quorum
 import scripted_lead_test as scripts
-from quorum_client import NewRecord, RefusedError, Shard, aio
+from quorum_client import FencedError, NewRecord, RefusedError, Shard, aio
 from scripted_lead_test import CAUGHT_UP, added, ending, grant, held, joined, pairs, row, send
 from scripted_node import Hold, Talk, fail, refuse
 from support import WAIT, until
@@ -259,6 +259,73 @@ class ChangesTest(Scripted):
         rest = self.pool.submit(list, quick)
         talk.say(revoke=held((0, 9)))
         self.assertEqual(rest.result(WAIT), [])
+
+
+class SyncTest(Scripted):
+    def begin(self) -> tuple[Talk, Talk, int]:
+        """The table lacks the log's only record."""
+        self.node.log_end = 1
+        grant(talk := self.admit(), 0, 9)
+        return talk, *self.open_table()
+
+    def test_it_waits_for_the_end_of_the_log_and_a_timeout_keeps_the_shard(self) -> None:
+        self.lead(table=True)
+        _, many, feed = self.begin()
+        shard = self.shards.get(timeout=WAIT)
+        syncing = self.pool.submit(shard.table.sync)
+        # A slow machine may also miss the leader's answer.
+        self.assertRaises((TimeoutError, RefusedError), shard.table.sync, 0.5)
+        self.assertFalse(syncing.done())
+        send(many, feed, row(0, b"k"))
+        syncing.result(WAIT)
+        self.assertEqual((list(shard.table), shard.active), ([b"k"], True))
+
+    def test_with_asyncio(self) -> None:
+        async def own(shard: aio.Shard) -> None:
+            await shard.table.sync()
+            self.shards.put(list(shard.table))
+
+        self.lead_async(own, table=True)
+        _, many, feed = self.begin()
+        until("the leader is asked", lambda: self.node.barrier_count)
+        send(many, feed, row(0, b"k"))
+        self.assertEqual(self.shards.get(timeout=WAIT), [b"k"])
+
+    def test_a_loss_ends_the_waits_for_the_table_and_for_the_leader(self) -> None:
+        self.lead(table=True)
+        talk, _, _ = self.begin()
+        table = self.shards.get(timeout=WAIT).table
+        self.node.barriers += [lambda _: None, hold := Hold()]
+        self.addCleanup(hold.go.set)
+        first = self.pool.submit(table.sync)
+        until("the leader is asked", lambda: self.node.barrier_count)
+        second = self.pool.submit(table.sync)
+        self.assertTrue(hold.reached.wait(WAIT))
+        talk.say(lost=held((0, 9)))
+        for syncing in first, second, self.pool.submit(table.sync):
+            self.assertIsInstance(syncing.exception(WAIT), FencedError)
+
+
+class EndTest(Scripted):
+    def check_log(self, end: Callable[[Talk, Shard], object], level: str, cause: str) -> None:
+        self.lead()
+        shard = self.own(talk := self.admit(), 0, 9)
+        with self.assertLogs("quorum_client", "INFO") as logs:
+            end(talk, shard)
+            self.assertTrue(shard.wait(WAIT))
+        (line,) = [line for line in logs.output if "has ended" in line]
+        self.assertRegex(line, f"^{level}:.*the shard t:0 has ended: .*{cause}")
+
+    def test_a_revoke_is_no_warning(self) -> None:
+        self.check_log(lambda talk, _: talk.say(revoke=held((0, 9))), "INFO", "revoked")
+
+    def test_a_loss(self) -> None:
+        self.check_log(lambda talk, _: talk.say(lost=held((0, 9))), "WARNING", "taken")
+
+    def test_fencing(self) -> None:
+        self.node.appends.append(refuse("PRODUCER_FENCED"))
+        self.check_log(lambda _, shard: self.assertRaises(FencedError, shard.put, "k", "v"),
+                       "WARNING", "PRODUCER_FENCED")
 
 
 class FailureTest(Scripted):
