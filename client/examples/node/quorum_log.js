@@ -1,6 +1,6 @@
 // Functions that a program needs in addition to gRPC. connect makes a stub for all nodes, retry
-// repeats a call until it is answered, follow reads a log without end, and watch streams keys. Copy
-// this file into your program, and change it as you like.
+// repeats a call until it is answered, commit writes keys once, follow reads a log without end, and
+// watch streams keys. Copy this file into your program, and change it as you like.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -11,7 +11,8 @@ import grpc from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 
 const path = (name) => fileURLToPath(new URL(name, import.meta.url));
-const schemas = loadSync(['quorum/v1/log.proto', 'quorum/v1/lead.proto', 'quorum/v1/key.proto'], {
+const files = ['admin.proto', 'commit.proto', 'key.proto', 'lead.proto', 'log.proto'];
+const schemas = loadSync(files.map((name) => `quorum/v1/${name}`), {
   // A copy of this folder has the schemas in `proto`.
   includeDirs: [path('proto'), path('../../../proto')],
   enums: String,
@@ -28,6 +29,10 @@ const REPEATABLE = /^(describe|get|initProducer|list|metadata|read)/i;
 const [CONNECTION_MS, CONNECTION_MS_MAX] = [500, 8_000];
 // A stream asks for a message every second, and leaves a node that sends none for so long.
 const SILENCE_MS = 3_000;
+// A stub's further commits wait, because each needs a producer id that partitions must remember.
+const COMMITS_MAX = 64;
+// Unless an attempt is in doubt, these mean that another writer has used the producer id.
+const ID_IS_TAKEN = ['PRODUCER_FENCED', 'OUT_OF_ORDER_SEQUENCE', 'UNKNOWN_PRODUCER'];
 
 /** The folder has ca.crt, and for a client with a certificate also tls.key and tls.crt. */
 function credentials(folder, tokenFile) {
@@ -105,7 +110,9 @@ export function connect(nodes, service = 'LogService') {
   // The stub's own channel carries no call, and connects only for waitForReady.
   const own = open(links[0].address);
   const options = { channelOverride: own.channel, callInvocationTransformer: route };
-  const stub = new services[service](nodes, security, options);
+  const stubOf = (name) => new services[name](nodes, security, options);
+  const stub = stubOf(service);
+  stub.committer = new Committer(...['AdminService', 'LogService', 'CommitService'].map(stubOf));
   stub.close = () => {
     closed = true;
     [own, ...links].forEach((link) => link.channel.close());
@@ -113,14 +120,18 @@ export function connect(nodes, service = 'LogService') {
   return stub;
 }
 
-/** Returns why a node refused a call, such as "THROTTLED", or undefined for any other error. */
-export function reason(error) {
+function errorInfo(error) {
   const [bytes] = error.metadata?.get('grpc-status-details-bin') ?? [];
   const details = (bytes && schemas['google.rpc.Status'].deserialize(bytes).details) ?? [];
   return details
     .filter((detail) => detail.type_url.endsWith('/google.rpc.ErrorInfo'))
     .map((detail) => schemas['google.rpc.ErrorInfo'].deserialize(detail.value))
-    .find((info) => info.domain === 'quorum.v1')?.reason;
+    .find((info) => info.domain === 'quorum.v1');
+}
+
+/** Returns why a node refused a call, such as "THROTTLED", or undefined for any other error. */
+export function reason(error) {
+  return errorInfo(error)?.reason;
 }
 
 /** Waits if the same call may succeed a moment later. Throws every other error again. */
@@ -140,24 +151,104 @@ function mayRepeat(method, request) {
   return !request.topics?.some((topic) => topic.partitions?.some((part) => !part.producer));
 }
 
+/** Short attempts leave a bad node soon. They grow, so that a slow call succeeds too. */
+function attemptOptions(began) {
+  return { deadline: Date.now() + Math.max(1_000, (performance.now() - began) / 4) };
+}
+
 /**
  * Sends a read, initProducer or an append with a producer's stamp until it is answered or fails for
  * good. Any other request, such as a put, gets one attempt with no deadline: a second one could
  * write twice, or fail its condition because the first has won. Set `idempotent` if neither
- * matters.
+ * matters, and otherwise use `commit`.
  */
 export async function retry(log, method, request, { idempotent = false } = {}) {
   const attempt = promisify(log[method]).bind(log, request);
   if (!idempotent && !mayRepeat(method, request)) return attempt();
   const began = performance.now();
   for (;;) {
-    // Short attempts leave a bad node soon. They grow, so that a slow call succeeds too.
-    const millis = Math.max(1_000, (performance.now() - began) / 4);
     try {
-      return await attempt({ deadline: Date.now() + millis });
+      return await attempt(attemptOptions(began));
     } catch (error) {
       await pause(error);
     }
+  }
+}
+
+/**
+ * Sends a TxnRequest of KeyService until it is answered or fails for good, and returns the
+ * TxnResponse. The write commits at most once, whichever nodes fail. Any stub of `connect` will do.
+ *
+ * An error has the field `outcome`. With "refused", as after CONDITION_FAILED, nothing was written.
+ * With "unknown", read the keys before you write them again.
+ */
+export function commit(stub, txn) {
+  return stub.committer.commit(txn);
+}
+
+/** The rules of commit.proto. A slot keeps a producer id, for one write at a time. */
+class Committer {
+  free = Array.from({ length: COMMITS_MAX }, () => ({}));
+  waiting = [];
+  topicIds = new Map();
+
+  constructor(admin, log, commits) {
+    Object.assign(this, { admin, log, send: promisify(commits.commit).bind(commits) });
+  }
+
+  async commit(txn) {
+    const slot = this.free.pop() ?? (await new Promise((give) => this.waiting.push(give)));
+    try {
+      for (;;) {
+        try {
+          return await this.deliver(await this.stamp(txn, slot), slot);
+        } catch (error) {
+          // A lookup writes nothing. Only a write that is refused may get another stamp.
+          if ((error.outcome ??= 'refused') !== 'refused') throw error;
+          if (ID_IS_TAKEN.includes(reason(error))) delete slot.id;
+          else if (reason(error) === 'TOPIC_REPLACED' && !txn.topicId) this.topicIds.clear();
+          else throw error;
+        }
+      }
+    } finally {
+      if (this.waiting.length > 0) this.waiting.shift()(slot);
+      else this.free.push(slot);
+    }
+  }
+
+  async stamp(txn, slot) {
+    let topicId = txn.topicId || this.topicIds.get(txn.topic);
+    if (topicId === undefined) {
+      ({ topicId } = (await retry(this.admin, 'describeTopic', { name: txn.topic })).topic);
+      this.topicIds.set(txn.topic, topicId);
+    }
+    if (slot.id === undefined || slot.counter === 2 ** 31 - 1) {
+      [slot.id, slot.counter] = [(await retry(this.log, 'initProducer', {})).producerId, 0];
+    }
+    const producer = { producerId: slot.id, producerEpoch: ++slot.counter, baseSequence: 0 };
+    return { txn: { ...txn, topicId }, producer, retry: false };
+  }
+
+  /** Repeats one request. Its `retry` says whether an attempt is in doubt. */
+  async deliver(request, slot) {
+    const began = performance.now();
+    let answer;
+    while (!answer) {
+      try {
+        answer = await this.send(request, attemptOptions(began));
+      } catch (error) {
+        const { reason, metadata } = errorInfo(error) ?? {};
+        request.retry ||= metadata?.outcome !== 'refused';
+        // A failed condition also settles all earlier attempts.
+        error.outcome = request.retry && reason !== 'CONDITION_FAILED' ? 'unknown' : 'refused';
+        if (metadata?.final === 'true') throw error;
+        await pause(error);
+      }
+    }
+    if (request.retry || !answer.duplicate) return answer.txn;
+    delete slot.id;
+    const text = 'a proxy has repeated the write, or another writer has its producer id';
+    throw Object.assign(new Error(`${text}; read the keys`), { outcome: 'unknown' });
   }
 }
 

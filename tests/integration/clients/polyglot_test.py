@@ -23,6 +23,7 @@ import case_report
 import generated_stubs
 import go_client_cases
 import key_example_cases
+import node_commit_cases
 import scripted_log
 import stub_helper_cases
 import stub_key_cases
@@ -344,6 +345,13 @@ class JavaStubKeysTest(PythonStubKeysTest):
 
 class NodeStubKeysTest(PythonStubKeysTest):
     language = "Node.js"
+
+
+class NodeCommitTest(node_commit_cases.Cases):
+    cluster = CLUSTER
+
+    def build(self):
+        BUILDS["Node.js"].result()
 
 
 class StubsTest(unittest.TestCase):
