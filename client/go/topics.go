@@ -102,21 +102,24 @@ const Force GrowthOption = 1
 func (c *Client) IncreasePartitions(
 	ctx context.Context, name string, count uint32, options ...GrowthOption,
 ) (Topic, error) {
+	request := &pb.AlterTopicRequest{Name: name, Partitions: &count}
 	if !slices.Contains(options, Force) {
-		if failure := c.checkGrowth(ctx, name, count); failure != nil {
+		topic, failure := c.describeChanged(ctx, name)
+		if failure = cmp.Or(failure, checkGrowth(topic, count)); failure != nil {
 			return Topic{}, failure.with(ErrRefused).during("alter topic " + name)
 		}
+		// The check says nothing about another topic that takes this name.
+		request.TopicId = &topic.ID
 	}
-	return c.alter(ctx, &pb.AlterTopicRequest{Name: name, Partitions: &count})
+	return c.alter(ctx, request)
 }
 
 // checkGrowth leaves a topic with a partitioner to the cluster, which refuses it even with Force.
-func (c *Client) checkGrowth(ctx context.Context, name string, count uint32) *Error {
-	topic, failure := c.describeChanged(ctx, name)
+func checkGrowth(topic Topic, count uint32) *Error {
 	policy := topic.Config["cleanup.policy"]
-	if failure != nil || count <= topic.Partitions || hasPartitioner(topic.Config) ||
+	if count <= topic.Partitions || hasPartitioner(topic.Config) ||
 		policy != "compact" && policy != "snapshot" {
-		return failure
+		return nil
 	}
 	return invalid("the topic has cleanup.policy=" + policy + ", so added partitions would hide " +
 		"its keys; repartition a backup with quorumctl rewrite, or pass quorum.Force if your " +

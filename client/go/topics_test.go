@@ -42,6 +42,25 @@ func (scriptedAdmin) DeleteTopic(
 	return nil, broken.error
 }
 
+// AlterTopic finds that the topic has been replaced since DescribeTopic gave its id.
+func (scriptedAdmin) AlterTopic(
+	_ context.Context, request *pb.AlterTopicRequest,
+) (*pb.AlterTopicResponse, error) {
+	if request.GetTopicId() == 7 {
+		return nil, unknownTopic
+	}
+	return &pb.AlterTopicResponse{}, nil
+}
+
+func TestOnlyForceGrowsATopicThatWasReplacedAfterItsCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := scripted(t, &scriptedLog{})
+		_, err := client.IncreasePartitions(t.Context(), "t", 101)
+		expectError(t, err, ErrRefused, ErrNotFound)
+		must(client.IncreasePartitions(t.Context(), "t", 101, Force))
+	})
+}
+
 func TestListTopicsReadsAllPagesAndALostAnswerIsUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := scripted(t, &scriptedLog{})
