@@ -30,10 +30,9 @@ async function mirror() {
       synced = false;
     }
     for (const entry of message.entries ?? []) {
-      // A node older than 0.6.0 ignores `binary`, and uses the text fields for UTF-8.
-      const key = Buffer.from(entry.binaryKey ?? entry.key).toString('hex');
+      const key = entry.binaryKey.toString('hex');
       if (entry.deleted) rows.delete(key);
-      else rows.set(key, Buffer.from(entry.binaryValue ?? entry.value));
+      else rows.set(key, entry.binaryValue);
     }
     request.resumeToken = message.resumeToken;
     synced ||= message.synced;

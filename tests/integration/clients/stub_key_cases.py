@@ -56,6 +56,11 @@ def silent(_request, context):
     hang(context)
 
 
+def entry(key, value):
+    """A node uses only these fields if the request has `binary`."""
+    return {"binary_key": key, "binary_value": value}
+
+
 class Cases(unittest.TestCase):
     """A subclass sets `language`, and builds its programs."""
 
@@ -136,21 +141,19 @@ class Cases(unittest.TestCase):
         def watch(request, context):
             if not request.resume_token:
                 peers.append(context.peer())
-                yield {"reset": True, "entries": [{"key": "a", "value": "1"}], "synced": True,
+                yield {"reset": True, "entries": [entry(b"a", b"1")], "synced": True,
                        "resume_token": "t"}
             elif context.peer() not in peers:
-                yield {"entries": [{"key": "b", "value": "2"}], "synced": True}
+                yield {"entries": [entry(b"b", b"2")], "synced": True}
             hang(context)
 
         self.assert_example_prints(self.serve(watch, Put=ok), "a=1 b=2")
 
-    def test_the_example_outlasts_a_dead_node_and_reads_both_fields(self):
+    def test_the_example_outlasts_a_dead_node_and_reads_any_bytes(self):
         def watch(request, context):
             yield {"reset": True, "synced": request.binary, "entries": [
-                {"key": "a", "value": "text"}, {"binary_key": b"b", "binary_value": b"x\xc8"},
-                {"key": "c", "value": ""}, {"binary_key": b"d", "value": "gone"},
-                {"key": "d", "deleted": True}, {"binary_key": b"\xfe", "binary_value": b""},
-                {"binary_key": b"\xff", "value": "z"}]}
+                entry(b"a", b"text"), entry(b"b", b"x\xc8"), entry(b"c", b""), entry(b"d", b"gone"),
+                {"binary_key": b"d", "deleted": True}, entry(b"\xfe", b""), entry(b"\xff", b"z")]}
             hang(context)
 
         nodes = f"{Proxy(lambda _: None).address},{self.serve(watch, Put=ok)}"
