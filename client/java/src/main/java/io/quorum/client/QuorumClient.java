@@ -173,9 +173,10 @@ public interface QuorumClient extends AutoCloseable {
   }
 
   /**
-   * Closes all members, flushes and closes all producers, and then closes the tails, tables,
-   * watches and connections. An outage delays the flush by one timeout in all. Locks are lost, and
-   * their keys expire.
+   * Closes all members, whose functions may write until they return. Then refuses new sends,
+   * flushes all shards and producers, and closes the tails, tables, watches and connections. An
+   * outage delays the flush of the open sends by one timeout in all. Locks are lost, and their keys
+   * expire.
    *
    * @throws QuorumException as {@link Producer#close()} does, after all is closed
    */

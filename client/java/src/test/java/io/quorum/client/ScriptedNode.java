@@ -115,6 +115,8 @@ final class ScriptedNode implements AutoCloseable {
   volatile int partitions = 20;
   volatile long logEnd;
   volatile boolean answersHeartbeats = true;
+  // Otherwise a member keeps its shard until it releases that.
+  volatile boolean answersLeave = true;
   private final AtomicInteger producers;
   private final BlockingQueue<Batch> batches = new LinkedBlockingQueue<>();
   private final int id;
@@ -349,7 +351,7 @@ final class ScriptedNode implements AutoCloseable {
             } else if (request.hasHeartbeat() && answersHeartbeats) {
               answer.getAliveBuilder().setNumber(request.getHeartbeat().getNumber());
               answers.onNext(answer.build());
-            } else if (request.hasLeave()) {
+            } else if (answersLeave ? request.hasLeave() : request.hasRelease()) {
               answers.onCompleted();
             }
           });

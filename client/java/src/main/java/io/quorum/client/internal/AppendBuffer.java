@@ -153,14 +153,25 @@ final class AppendBuffer {
     }
   }
 
+  /** Returns the appends that are not released yet, oldest first. */
+  List<Append> open() {
+    lock.lock();
+    try {
+      return List.copyOf(pending.keySet());
+    } finally {
+      lock.unlock();
+    }
+  }
+
   /** Like {@link #flush}, for a callback. Only its own thread could release the sends. */
   void flushInCallback() {
     List<Append> open;
     QuorumException error;
     lock.lock();
     try {
-      open = List.copyOf(pending.keySet());
+      open = open();
       error = unreported;
+      unreported = null;
     } finally {
       lock.unlock();
     }
@@ -195,7 +206,10 @@ final class AppendBuffer {
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw Failure.interrupted().with(Failure.Effect.UNKNOWN).toException();
+      // The caller of a blocking append learns its outcome itself.
+      if (pending.keySet().stream().anyMatch(append -> !append.awaited)) {
+        throw Failure.interrupted().with(Failure.Effect.UNKNOWN).toException();
+      }
     }
   }
 

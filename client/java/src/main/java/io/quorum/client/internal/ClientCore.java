@@ -28,6 +28,7 @@ import io.quorum.client.TailMany;
 import io.quorum.client.TailOptions;
 import io.quorum.v1.CreateTopicRequest;
 import java.lang.System.Logger.Level;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalInt;
@@ -46,6 +47,7 @@ public final class ClientCore implements QuorumClient {
   final long timeoutMs;
   final long tableBytesMax;
   final int batchBytes;
+  final OpenShards shards;
   private final TailMultiplexer tables;
   final LockLine.Table lockLines = new LockLine.Table();
   private final Channel channel;
@@ -65,6 +67,7 @@ public final class ClientCore implements QuorumClient {
     this.tableBytesMax = tableBytesMax;
     this.batchBytes = batchBytes;
     cluster = new Cluster(loop, seeds, direct, credentials);
+    shards = new OpenShards(loop, timeoutMs);
     tables = new TailMultiplexer(cluster, false);
     channel = new StubChannel(this, seeds.get(0));
   }
@@ -214,29 +217,41 @@ public final class ClientCore implements QuorumClient {
 
   @Override
   public void close() {
-    QuorumException error = null;
+    var errors = new ArrayList<QuorumException>();
     try {
-      // The members go first, because their functions may still use the other objects.
+      shards.beginClose();
+      // A handover waits only for the sends of a function that still runs.
+      drain(shards.unattended(), errors);
+      // The members go next, because their functions may still use their shards and other objects.
       List<GroupMember> members = resources(GroupMember.class);
       members.forEach(member -> loop.execute(member::leave));
       members.forEach(GroupMember::close);
-      List<TopicProducer> producers = resources(TopicProducer.class);
-      // All appends then have their deadlines, so an outage costs one timeout in all.
-      producers.forEach(TopicProducer::refuseAppends);
-      for (TopicProducer producer : producers) {
-        try {
-          producer.drain();
-        } catch (QuorumException e) {
-          error = AppendBuffer.graver(error, e);
-        }
-      }
+      var buffers = new ArrayList<>(shards.all());
+      resources(TopicProducer.class).forEach(producer -> buffers.add(producer.buffer));
+      drain(buffers, errors);
       resources(OpenTable.class).forEach(OpenTable::close);
     } finally {
       shutDown(Failure.closed("client"));
       Log.flush();
     }
-    if (error != null) {
-      throw error;
+    if (!errors.isEmpty()) {
+      throw errors.stream().reduce(AppendBuffer::graver).orElseThrow();
+    }
+  }
+
+  private void drain(List<AppendBuffer> buffers, List<QuorumException> errors) {
+    // All appends then have their deadlines, so an outage costs one timeout in all.
+    buffers.forEach(buffer -> buffer.close(Failure.closed("client")));
+    for (AppendBuffer buffer : buffers) {
+      try {
+        if (loop.inCallback()) {
+          buffer.flushInCallback();
+        } else {
+          buffer.flush();
+        }
+      } catch (QuorumException e) {
+        errors.add(e);
+      }
     }
   }
 
@@ -298,6 +313,7 @@ public final class ClientCore implements QuorumClient {
   private synchronized void shutDown(Failure cause) {
     if (closed == null) {
       closed = cause;
+      shards.clear();
       loop.execute(() -> cluster.close(cause));
       // One task each, so that a broken object does not keep the others open.
       resources.forEach(resource -> loop.execute(() -> resource.abort(cause)));

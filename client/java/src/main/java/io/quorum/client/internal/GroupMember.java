@@ -342,9 +342,9 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
         options.noTable() ? null : tables.retain(partition, topicId, backoff.leftMs(partition));
     var place = new TopicPartition(topic, partition);
     boolean stops = options.stopAtFailure();
-    claims.put(
-        partition,
-        new OwnedShard(client, place, topicId, grant, feed, stops, this::leaseHolds, this));
+    var shard = new OwnedShard(client, place, topicId, grant, feed, stops, this::leaseHolds, this);
+    claims.put(partition, shard);
+    client.shards.add(shard);
     startIfReady(partition);
   }
 
@@ -385,6 +385,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
 
   private void release(OwnedShard shard) {
     shard.timer.cancel();
+    client.shards.remove(shard);
     shard.lose();
     if (shard.equals(claims.get(shard.partition()))) {
       finished.add(shard);

@@ -36,6 +36,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   }
 
   final LeadResponse.Grant.Partition grant;
+  final AppendBuffer buffer = new AppendBuffer(BUFFER_BYTES);
 
   /** Delays the start of the function, and later detects its hang. */
   final EventLoop.Timer timer;
@@ -50,7 +51,6 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   private final BooleanSupplier leaseHolds;
   private final Listener listener;
   private final @Nullable TableReader table;
-  private final AppendBuffer buffer = new AppendBuffer(BUFFER_BYTES);
   private final Sequencer sequencer;
   private final PartitionWriter writer;
   private final CountDownLatch end = new CountDownLatch(1);
@@ -59,6 +59,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   private final EventLoop.Timer tableWatchdog;
   private final CountDownLatch loss = new CountDownLatch(1);
   private volatile boolean lost;
+  private volatile boolean returned;
   private Runnable afterEnd = () -> {};
 
   OwnedShard(
@@ -167,7 +168,17 @@ final class OwnedShard implements Shard, Sequencer.Owner {
 
   /** Waits for the sends of a function that has returned, in its thread. */
   void flushToLog() {
+    returned = true;
     buffer.flushToLog();
+  }
+
+  /** Whether the function has returned. Any thread may ask. */
+  boolean hasReturned() {
+    return returned;
+  }
+
+  void limitAppends(long timeoutMs) {
+    sequencer.limit(buffer.open(), timeoutMs);
   }
 
   /** Like {@link #held}, but also true after a revoke. Any thread may ask. */

@@ -77,6 +77,7 @@ final class Sequencer {
   private int leaderId;
   // Limits the next batch during the search for the append that a node has rejected.
   private int appendsMax = Integer.MAX_VALUE;
+  private long timeoutMsMax = Time.NEVER;
   private @Nullable Failure closed;
 
   /** Any thread may make the object. A shard passes its owner and stamp. */
@@ -119,7 +120,7 @@ final class Sequencer {
     if (stopsAtFailureOf(append.awaited)) {
       append.beforeFailure = failure -> stopAt(append, failure);
     }
-    append.timer.set(append.deadline - Time.now(), () -> abandon(append, retry.timeout()));
+    setTimer(append);
     queue.add(append);
     if (!busy) {
       // The appends that already wait in the loop join this batch.
@@ -128,6 +129,19 @@ final class Sequencer {
     } else if (!aheadTimer.isSet()) {
       planAhead();
     }
+  }
+
+  /** Gives the open appends, and all later ones, at most this time. A repeat extends nothing. */
+  void limit(List<Append> open, long timeoutMs) {
+    if (timeoutMs < timeoutMsMax) {
+      timeoutMsMax = timeoutMs;
+      open.stream().filter(append -> !append.outcome.isDecided()).forEach(this::setTimer);
+    }
+  }
+
+  private void setTimer(Append append) {
+    long leftMs = Math.min(append.deadline - Time.now(), timeoutMsMax);
+    append.timer.set(leftMs, () -> abandon(append, retry.timeout()));
   }
 
   /** Decides an append at once, because its time is over or its thread was interrupted. */

@@ -25,9 +25,9 @@ import java.util.concurrent.atomic.AtomicBoolean;
 final class TopicProducer implements Producer, Resource {
   private static final Failure CLOSED = Failure.closed("producer");
 
+  final AppendBuffer buffer;
   private final ClientCore client;
   private final TopicDescription topic;
-  private final AppendBuffer buffer;
   private final boolean stopAtFailure;
   private final Map<Integer, Sequencer> sequencers = new ConcurrentHashMap<>();
   private final AtomicBoolean warnedOfGrowth = new AtomicBoolean();
@@ -80,22 +80,9 @@ final class TopicProducer implements Producer, Resource {
   @Override
   public void close() {
     client.loop.checkNotInCallback();
-    refuseAppends();
-    drain();
-  }
-
-  void refuseAppends() {
     buffer.close(CLOSED);
-  }
-
-  /** Flushes, and ends the producer. */
-  void drain() {
     try {
-      if (client.loop.inCallback()) {
-        buffer.flushInCallback();
-      } else {
-        buffer.flush();
-      }
+      buffer.flush();
     } finally {
       client.loop.execute(() -> abort(CLOSED));
     }
