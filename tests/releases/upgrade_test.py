@@ -444,6 +444,8 @@ class LevelSixTest(UpgradeTest):
         LEVEL_SIX.unpack("stopped", self.old.folder)
         self.cluster.start(self.old)
         self.assertEqual(self.level(), 6)
+        # With its two replicas, this topic would lose its majority with a replaced disk.
+        self.old.insist("quorumctl quorum alter moved --replicas=1,2,3 --wait")
 
     def check_records(self):
         super().check_records()
