@@ -95,7 +95,7 @@ class RestoredLogTest(QuorumctlCase):
         refused = self.ctl(consume, None)
         self.assertEqual(refused.stdout, "")
         self.assertIn("restored from a backup that lacks", refused.stderr)
-        advice = shlex.split(re.search(r"quorumctl (put .*)", refused.stderr)[1])
+        advice = shlex.split(re.search(r"quorumctl (seek .*)", refused.stderr)[1])
         self.ctl(" ".join(advice))
         self.assertEqual(self.ctl(consume).stdout.split(), [f"new{n}" for n in range(20)])
 

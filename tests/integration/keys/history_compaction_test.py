@@ -39,7 +39,7 @@ class SettingsTest(HistoryCase):
 
     def test_create_alter_apply_and_restore_take_both_settings(self):
         self.ctl("topic create cfg --keys --config=history.ms=1d")
-        self.assertEqual(self.settings("cfg"), ["86400000", None])
+        self.assertEqual(self.settings("cfg"), ["86400000", str(256 * MIB)])
         self.ctl("topic alter cfg --config=history.bytes=1MiB")
         self.assertEqual(self.settings("cfg"), ["86400000", str(MIB)])
         config = KEYS | {"history.ms": "1h", "history.bytes": "2MiB"}

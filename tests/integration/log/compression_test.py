@@ -59,7 +59,7 @@ class CompressionCase(unittest.TestCase):
         self.cluster = self.enterContext(
             QuickCluster(QUORUMD, QUORUMCTL, self.folder, len(self.nodes)))
         self.cluster.flags = [f"--disk-free-min-bytes={LOW_WATER_MIB}MiB",
-                              "--replace-after-ms=3000"]
+                              "--replace-after-ms=3000", "--compress-batches=true"]
         self.cluster.start()
         self.create("events")
         # The acknowledged values of `events`.

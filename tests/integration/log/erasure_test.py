@@ -29,6 +29,7 @@ class ErasureTest(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.cluster = self.enterContext(LocalCluster(QUORUMD, str(self.folder)))
+        self.cluster.flags = ["--compress-batches=true"]
         self.start()
 
     def start(self) -> None:
