@@ -85,11 +85,16 @@ class TopicSettingsTest(unittest.TestCase):
         self.assertCountEqual(documented_defaults("setting"), re.findall(r"\w+(?:\.\w+)+", listed))
 
     def test_giving_the_documented_defaults_changes_nothing(self):
-        defaults = documented_defaults("setting")
+        table = documented_defaults("setting")
+        # A default may be the value of another setting.
+        defaults = {name: table.get(value, value) for name, value in table.items()}
         # A topic shows some settings only under the policy that uses them.
-        policies = [{}, {"cleanup.policy": "delete"}, {"cleanup.policy": "compact"}]
+        policies = [{}, {"cleanup.policy": "delete"}, {"cleanup.policy": "compact"},
+                    {"cleanup.policy": "compact", "history.ms": "1h"}]
+        bound = {"history.bytes": defaults.pop("history.bytes")}
         for number, policy in enumerate(policies):
-            self.assertEqual(self.settings_of_new(f"given{number}", defaults | policy),
+            given = defaults | policy | (bound if "history.ms" in policy else {})
+            self.assertEqual(self.settings_of_new(f"given{number}", given),
                              self.settings_of_new(f"omitted{number}", policy))
 
 
