@@ -23,7 +23,8 @@ TEST_FILE = re.compile(r"(_test\.(cc|go|py|sh)|Test\.java)$")
 # The stages of the libraries run all tests of these folders.
 WHOLE = ("client/go/", "client/java/src/test/", "client/python/tests/")
 # Go and Java name these by their folder or class, in the scripts of tests/integration/clients.
-NAMED_BY = {"client/examples/go/locks/": "./locks", "tests/bench/peers/go/loop/": "peers/go/loop",
+NAMED_BY = {"client/examples/go/controlplane/": "./controlplane",
+            "client/examples/go/locks/": "./locks", "tests/bench/peers/go/loop/": "peers/go/loop",
             "tests/bench/peers/kafka/LoopTest.java": "LoopTest",
             "tests/valkeyrie/": "tests/valkeyrie"}
 
