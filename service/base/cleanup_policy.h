@@ -53,6 +53,9 @@ struct CleanupPolicy {
   uint64_t history_bytes = kHistoryBytesDefault;
   // The controller neither deletes nor replaces the topic.
   bool deletion_protection = false;
+  // Only with the prefix partitioner: the keys and values of one first component take no new key
+  // at this size, and no larger value at twice this size. Absent means no limit. At least 1.
+  std::optional<uint64_t> tenant_bytes = std::nullopt;
 
   bool hashes_keys() const { return partitioner != KeyPartitioner::kNone; }
   bool keeps_history() const { return history_ms > 0; }
@@ -64,10 +67,10 @@ struct CleanupPolicy {
   friend bool operator==(const CleanupPolicy& a, const CleanupPolicy& b) {
     return std::tie(a.kind, a.retention_ms, a.retention_bytes, a.segment_bytes, a.compaction_lag_ms,
                     a.lead, a.partitioner, a.leases_keys, a.history_ms, a.history_bytes,
-                    a.deletion_protection) == std::tie(b.kind, b.retention_ms, b.retention_bytes,
-                                                       b.segment_bytes, b.compaction_lag_ms, b.lead,
-                                                       b.partitioner, b.leases_keys, b.history_ms,
-                                                       b.history_bytes, b.deletion_protection);
+                    a.deletion_protection, a.tenant_bytes) ==
+           std::tie(b.kind, b.retention_ms, b.retention_bytes, b.segment_bytes, b.compaction_lag_ms,
+                    b.lead, b.partitioner, b.leases_keys, b.history_ms, b.history_bytes,
+                    b.deletion_protection, b.tenant_bytes);
   }
   friend bool operator!=(const CleanupPolicy& a, const CleanupPolicy& b) { return !(a == b); }
 };

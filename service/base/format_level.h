@@ -19,7 +19,12 @@ namespace quorum {
 inline constexpr uint32_t kFormatLevelMin = 7;
 // The highest level that this program supports. A new cluster is born at the highest level of the
 // program that has formatted its founders.
-inline constexpr uint32_t kFormatLevelMax = 7;
+inline constexpr uint32_t kFormatLevelMax = 8;
+
+// The level from which nodes forward calls on a shared stream, and the catalog holds ACL entries
+// for a prefix and `tenant.bytes`.
+inline constexpr uint32_t kFormatLevelForward = 8;
+inline constexpr uint32_t kFormatLevelTenants = 8;
 
 // The rules by which replicas fold a log. Other rules give other bytes, so they need another level.
 inline constexpr uint32_t kFoldVersion = 1;

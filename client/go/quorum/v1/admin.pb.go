@@ -3711,7 +3711,8 @@ type AccessGrant struct {
 	// The role.
 	Role AccessRole `protobuf:"varint,2,opt,name=role,proto3,enum=quorum.v1.AccessRole" json:"role,omitempty"`
 	// The name of a topic, which may end in `*`; empty for a role of the cluster. No pattern matches
-	// a name that begins with `__`.
+	// a name that begins with `__`. `TOPIC/PREFIX/*` gives `read` or `write` only on the keys of one
+	// topic that begin with `PREFIX/`, and needs format level 8.
 	Topic         string `protobuf:"bytes,3,opt,name=topic,proto3" json:"topic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5368,12 +5369,15 @@ type TopicKeyUsage_Partition struct {
 	SizeBytes uint64 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	// Those of them that have a TTL.
 	LeaseCount uint64 `protobuf:"varint,4,opt,name=lease_count,json=leaseCount,proto3" json:"lease_count,omitempty"`
-	// True if the table did not fit within the last minute. The numbers are then 0.
+	// True if the table did not fit within the last minute. The numbers above are then 0.
 	TooLarge bool `protobuf:"varint,5,opt,name=too_large,json=tooLarge,proto3" json:"too_large,omitempty"`
 	// True if the node leads the partition.
-	Leading       bool `protobuf:"varint,6,opt,name=leading,proto3" json:"leading,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Leading bool `protobuf:"varint,6,opt,name=leading,proto3" json:"leading,omitempty"`
+	// Its five largest tenants, the largest first. With `too_large`, those of the part that did
+	// fit. Empty unless the caller may read the whole topic, or has the role `observe`.
+	LargestTenants []*TopicKeyUsage_Tenant `protobuf:"bytes,7,rep,name=largest_tenants,json=largestTenants,proto3" json:"largest_tenants,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TopicKeyUsage_Partition) Reset() {
@@ -5448,6 +5452,77 @@ func (x *TopicKeyUsage_Partition) GetLeading() bool {
 	return false
 }
 
+func (x *TopicKeyUsage_Partition) GetLargestTenants() []*TopicKeyUsage_Tenant {
+	if x != nil {
+		return x.LargestTenants
+	}
+	return nil
+}
+
+// The keys of one partition that have the same first component, which ends at the first slash.
+type TopicKeyUsage_Tenant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// That component. Empty for the keys without a slash.
+	Name []byte `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Their number.
+	KeyCount uint64 `protobuf:"varint,2,opt,name=key_count,json=keyCount,proto3" json:"key_count,omitempty"`
+	// The bytes of their keys and values, which `tenant.bytes` limits.
+	SizeBytes     uint64 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicKeyUsage_Tenant) Reset() {
+	*x = TopicKeyUsage_Tenant{}
+	mi := &file_quorum_v1_admin_proto_msgTypes[64]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicKeyUsage_Tenant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicKeyUsage_Tenant) ProtoMessage() {}
+
+func (x *TopicKeyUsage_Tenant) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_admin_proto_msgTypes[64]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicKeyUsage_Tenant.ProtoReflect.Descriptor instead.
+func (*TopicKeyUsage_Tenant) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{15, 1}
+}
+
+func (x *TopicKeyUsage_Tenant) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *TopicKeyUsage_Tenant) GetKeyCount() uint64 {
+	if x != nil {
+		return x.KeyCount
+	}
+	return 0
+}
+
+func (x *TopicKeyUsage_Tenant) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
 // A limit at which calls fail.
 type TopicKeyUsage_Limit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5465,7 +5540,7 @@ type TopicKeyUsage_Limit struct {
 
 func (x *TopicKeyUsage_Limit) Reset() {
 	*x = TopicKeyUsage_Limit{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[64]
+	mi := &file_quorum_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5477,7 +5552,7 @@ func (x *TopicKeyUsage_Limit) String() string {
 func (*TopicKeyUsage_Limit) ProtoMessage() {}
 
 func (x *TopicKeyUsage_Limit) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[64]
+	mi := &file_quorum_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5490,7 +5565,7 @@ func (x *TopicKeyUsage_Limit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicKeyUsage_Limit.ProtoReflect.Descriptor instead.
 func (*TopicKeyUsage_Limit) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{15, 1}
+	return file_quorum_v1_admin_proto_rawDescGZIP(), []int{15, 2}
 }
 
 func (x *TopicKeyUsage_Limit) GetKind() TopicKeyUsage_LimitKind {
@@ -5534,7 +5609,7 @@ type DescribeQuorumRequest_Topic struct {
 
 func (x *DescribeQuorumRequest_Topic) Reset() {
 	*x = DescribeQuorumRequest_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[65]
+	mi := &file_quorum_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5546,7 +5621,7 @@ func (x *DescribeQuorumRequest_Topic) String() string {
 func (*DescribeQuorumRequest_Topic) ProtoMessage() {}
 
 func (x *DescribeQuorumRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[65]
+	mi := &file_quorum_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5593,7 +5668,7 @@ type DescribeQuorumResponse_Topic struct {
 
 func (x *DescribeQuorumResponse_Topic) Reset() {
 	*x = DescribeQuorumResponse_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[66]
+	mi := &file_quorum_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5605,7 +5680,7 @@ func (x *DescribeQuorumResponse_Topic) String() string {
 func (*DescribeQuorumResponse_Topic) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[66]
+	mi := &file_quorum_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5732,7 +5807,7 @@ type DescribeQuorumResponse_Partition struct {
 
 func (x *DescribeQuorumResponse_Partition) Reset() {
 	*x = DescribeQuorumResponse_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[67]
+	mi := &file_quorum_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5744,7 +5819,7 @@ func (x *DescribeQuorumResponse_Partition) String() string {
 func (*DescribeQuorumResponse_Partition) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[67]
+	mi := &file_quorum_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5986,7 +6061,7 @@ type DescribeQuorumResponse_PlanWait struct {
 
 func (x *DescribeQuorumResponse_PlanWait) Reset() {
 	*x = DescribeQuorumResponse_PlanWait{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[68]
+	mi := &file_quorum_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5998,7 +6073,7 @@ func (x *DescribeQuorumResponse_PlanWait) String() string {
 func (*DescribeQuorumResponse_PlanWait) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_PlanWait) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[68]
+	mi := &file_quorum_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6078,7 +6153,7 @@ type DescribeQuorumResponse_ReplicaState struct {
 
 func (x *DescribeQuorumResponse_ReplicaState) Reset() {
 	*x = DescribeQuorumResponse_ReplicaState{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[69]
+	mi := &file_quorum_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6090,7 +6165,7 @@ func (x *DescribeQuorumResponse_ReplicaState) String() string {
 func (*DescribeQuorumResponse_ReplicaState) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_ReplicaState) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[69]
+	mi := &file_quorum_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6223,7 +6298,7 @@ type DescribeQuorumResponse_PendingChange struct {
 
 func (x *DescribeQuorumResponse_PendingChange) Reset() {
 	*x = DescribeQuorumResponse_PendingChange{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[70]
+	mi := &file_quorum_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6235,7 +6310,7 @@ func (x *DescribeQuorumResponse_PendingChange) String() string {
 func (*DescribeQuorumResponse_PendingChange) ProtoMessage() {}
 
 func (x *DescribeQuorumResponse_PendingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[70]
+	mi := &file_quorum_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6299,7 +6374,7 @@ type AlterQuorumRequest_Topic struct {
 
 func (x *AlterQuorumRequest_Topic) Reset() {
 	*x = AlterQuorumRequest_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[71]
+	mi := &file_quorum_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6311,7 +6386,7 @@ func (x *AlterQuorumRequest_Topic) String() string {
 func (*AlterQuorumRequest_Topic) ProtoMessage() {}
 
 func (x *AlterQuorumRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[71]
+	mi := &file_quorum_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6358,7 +6433,7 @@ type AlterQuorumRequest_Partition struct {
 
 func (x *AlterQuorumRequest_Partition) Reset() {
 	*x = AlterQuorumRequest_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[72]
+	mi := &file_quorum_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6370,7 +6445,7 @@ func (x *AlterQuorumRequest_Partition) String() string {
 func (*AlterQuorumRequest_Partition) ProtoMessage() {}
 
 func (x *AlterQuorumRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[72]
+	mi := &file_quorum_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6420,7 +6495,7 @@ type AlterQuorumResponse_Topic struct {
 
 func (x *AlterQuorumResponse_Topic) Reset() {
 	*x = AlterQuorumResponse_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[73]
+	mi := &file_quorum_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6432,7 +6507,7 @@ func (x *AlterQuorumResponse_Topic) String() string {
 func (*AlterQuorumResponse_Topic) ProtoMessage() {}
 
 func (x *AlterQuorumResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[73]
+	mi := &file_quorum_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6475,7 +6550,7 @@ type AlterQuorumResponse_Partition struct {
 
 func (x *AlterQuorumResponse_Partition) Reset() {
 	*x = AlterQuorumResponse_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[74]
+	mi := &file_quorum_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6487,7 +6562,7 @@ func (x *AlterQuorumResponse_Partition) String() string {
 func (*AlterQuorumResponse_Partition) ProtoMessage() {}
 
 func (x *AlterQuorumResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[74]
+	mi := &file_quorum_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6530,7 +6605,7 @@ type ElectLeaderRequest_Topic struct {
 
 func (x *ElectLeaderRequest_Topic) Reset() {
 	*x = ElectLeaderRequest_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[75]
+	mi := &file_quorum_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6542,7 +6617,7 @@ func (x *ElectLeaderRequest_Topic) String() string {
 func (*ElectLeaderRequest_Topic) ProtoMessage() {}
 
 func (x *ElectLeaderRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[75]
+	mi := &file_quorum_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6587,7 +6662,7 @@ type ElectLeaderRequest_Partition struct {
 
 func (x *ElectLeaderRequest_Partition) Reset() {
 	*x = ElectLeaderRequest_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[76]
+	mi := &file_quorum_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6599,7 +6674,7 @@ func (x *ElectLeaderRequest_Partition) String() string {
 func (*ElectLeaderRequest_Partition) ProtoMessage() {}
 
 func (x *ElectLeaderRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[76]
+	mi := &file_quorum_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6642,7 +6717,7 @@ type ElectLeaderResponse_Topic struct {
 
 func (x *ElectLeaderResponse_Topic) Reset() {
 	*x = ElectLeaderResponse_Topic{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[77]
+	mi := &file_quorum_v1_admin_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6654,7 +6729,7 @@ func (x *ElectLeaderResponse_Topic) String() string {
 func (*ElectLeaderResponse_Topic) ProtoMessage() {}
 
 func (x *ElectLeaderResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[77]
+	mi := &file_quorum_v1_admin_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6702,7 +6777,7 @@ type ElectLeaderResponse_Partition struct {
 
 func (x *ElectLeaderResponse_Partition) Reset() {
 	*x = ElectLeaderResponse_Partition{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[78]
+	mi := &file_quorum_v1_admin_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6714,7 +6789,7 @@ func (x *ElectLeaderResponse_Partition) String() string {
 func (*ElectLeaderResponse_Partition) ProtoMessage() {}
 
 func (x *ElectLeaderResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[78]
+	mi := &file_quorum_v1_admin_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6797,7 +6872,7 @@ type DescribeClusterResponse_Node struct {
 
 func (x *DescribeClusterResponse_Node) Reset() {
 	*x = DescribeClusterResponse_Node{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[79]
+	mi := &file_quorum_v1_admin_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6809,7 +6884,7 @@ func (x *DescribeClusterResponse_Node) String() string {
 func (*DescribeClusterResponse_Node) ProtoMessage() {}
 
 func (x *DescribeClusterResponse_Node) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[79]
+	mi := &file_quorum_v1_admin_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6931,7 +7006,7 @@ type DescribeNodeResponse_LostSnapshot struct {
 
 func (x *DescribeNodeResponse_LostSnapshot) Reset() {
 	*x = DescribeNodeResponse_LostSnapshot{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[80]
+	mi := &file_quorum_v1_admin_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6943,7 +7018,7 @@ func (x *DescribeNodeResponse_LostSnapshot) String() string {
 func (*DescribeNodeResponse_LostSnapshot) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_LostSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[80]
+	mi := &file_quorum_v1_admin_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6998,7 +7073,7 @@ type DescribeNodeResponse_KeyTables struct {
 
 func (x *DescribeNodeResponse_KeyTables) Reset() {
 	*x = DescribeNodeResponse_KeyTables{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[81]
+	mi := &file_quorum_v1_admin_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7010,7 +7085,7 @@ func (x *DescribeNodeResponse_KeyTables) String() string {
 func (*DescribeNodeResponse_KeyTables) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_KeyTables) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[81]
+	mi := &file_quorum_v1_admin_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7092,7 +7167,7 @@ type DescribeNodeResponse_Disk struct {
 
 func (x *DescribeNodeResponse_Disk) Reset() {
 	*x = DescribeNodeResponse_Disk{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[82]
+	mi := &file_quorum_v1_admin_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7104,7 +7179,7 @@ func (x *DescribeNodeResponse_Disk) String() string {
 func (*DescribeNodeResponse_Disk) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[82]
+	mi := &file_quorum_v1_admin_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7224,7 +7299,7 @@ type DescribeNodeResponse_Peer struct {
 
 func (x *DescribeNodeResponse_Peer) Reset() {
 	*x = DescribeNodeResponse_Peer{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[83]
+	mi := &file_quorum_v1_admin_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7236,7 +7311,7 @@ func (x *DescribeNodeResponse_Peer) String() string {
 func (*DescribeNodeResponse_Peer) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[83]
+	mi := &file_quorum_v1_admin_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7302,7 +7377,7 @@ type DescribeNodeResponse_Certificate struct {
 
 func (x *DescribeNodeResponse_Certificate) Reset() {
 	*x = DescribeNodeResponse_Certificate{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[84]
+	mi := &file_quorum_v1_admin_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7314,7 +7389,7 @@ func (x *DescribeNodeResponse_Certificate) String() string {
 func (*DescribeNodeResponse_Certificate) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[84]
+	mi := &file_quorum_v1_admin_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7367,7 +7442,7 @@ type DescribeNodeResponse_Details struct {
 
 func (x *DescribeNodeResponse_Details) Reset() {
 	*x = DescribeNodeResponse_Details{}
-	mi := &file_quorum_v1_admin_proto_msgTypes[85]
+	mi := &file_quorum_v1_admin_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7379,7 +7454,7 @@ func (x *DescribeNodeResponse_Details) String() string {
 func (*DescribeNodeResponse_Details) ProtoMessage() {}
 
 func (x *DescribeNodeResponse_Details) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_admin_proto_msgTypes[85]
+	mi := &file_quorum_v1_admin_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7578,7 +7653,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\twith_keys\x18\x03 \x01(\bR\bwithKeys\"x\n" +
 	"\x15DescribeTopicResponse\x121\n" +
 	"\x05topic\x18\x01 \x01(\v2\x1b.quorum.v1.TopicDescriptionR\x05topic\x12,\n" +
-	"\x04keys\x18\x02 \x01(\v2\x18.quorum.v1.TopicKeyUsageR\x04keys\"\x91\x06\n" +
+	"\x04keys\x18\x02 \x01(\v2\x18.quorum.v1.TopicKeyUsageR\x04keys\"\xb5\a\n" +
 	"\rTopicKeyUsage\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\x04R\atopicId\x12\x17\n" +
@@ -7587,7 +7662,7 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"partitions\x18\x04 \x03(\v2\".quorum.v1.TopicKeyUsage.PartitionR\n" +
 	"partitions\x12#\n" +
 	"\rwatcher_count\x18\x05 \x01(\x04R\fwatcherCount\x12C\n" +
-	"\rnearest_limit\x18\x06 \x01(\v2\x1e.quorum.v1.TopicKeyUsage.LimitR\fnearestLimit\x1a\xd0\x01\n" +
+	"\rnearest_limit\x18\x06 \x01(\v2\x1e.quorum.v1.TopicKeyUsage.LimitR\fnearestLimit\x1a\x9a\x02\n" +
 	"\tPartition\x12!\n" +
 	"\tpartition\x18\x01 \x01(\rH\x00R\tpartition\x88\x01\x01\x12\x1b\n" +
 	"\tkey_count\x18\x02 \x01(\x04R\bkeyCount\x12\x1d\n" +
@@ -7596,9 +7671,15 @@ const file_quorum_v1_admin_proto_rawDesc = "" +
 	"\vlease_count\x18\x04 \x01(\x04R\n" +
 	"leaseCount\x12\x1b\n" +
 	"\ttoo_large\x18\x05 \x01(\bR\btooLarge\x12\x18\n" +
-	"\aleading\x18\x06 \x01(\bR\aleadingB\f\n" +
+	"\aleading\x18\x06 \x01(\bR\aleading\x12H\n" +
+	"\x0flargest_tenants\x18\a \x03(\v2\x1f.quorum.v1.TopicKeyUsage.TenantR\x0elargestTenantsB\f\n" +
 	"\n" +
-	"_partition\x1a\xb0\x01\n" +
+	"_partition\x1aX\n" +
+	"\x06Tenant\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\fR\x04name\x12\x1b\n" +
+	"\tkey_count\x18\x02 \x01(\x04R\bkeyCount\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x1a\xb0\x01\n" +
 	"\x05Limit\x126\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\".quorum.v1.TopicKeyUsage.LimitKindR\x04kind\x12\x1d\n" +
 	"\n" +
@@ -8258,7 +8339,7 @@ func file_quorum_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_quorum_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_quorum_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 87)
+var file_quorum_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
 var file_quorum_v1_admin_proto_goTypes = []any{
 	(PartitionState)(0),                            // 0: quorum.v1.PartitionState
 	(ReplicaRole)(0),                               // 1: quorum.v1.ReplicaRole
@@ -8332,209 +8413,211 @@ var file_quorum_v1_admin_proto_goTypes = []any{
 	(*TrimTopicResponse_Topic)(nil),                // 69: quorum.v1.TrimTopicResponse.Topic
 	(*TrimTopicResponse_Partition)(nil),            // 70: quorum.v1.TrimTopicResponse.Partition
 	(*TopicKeyUsage_Partition)(nil),                // 71: quorum.v1.TopicKeyUsage.Partition
-	(*TopicKeyUsage_Limit)(nil),                    // 72: quorum.v1.TopicKeyUsage.Limit
-	(*DescribeQuorumRequest_Topic)(nil),            // 73: quorum.v1.DescribeQuorumRequest.Topic
-	(*DescribeQuorumResponse_Topic)(nil),           // 74: quorum.v1.DescribeQuorumResponse.Topic
-	(*DescribeQuorumResponse_Partition)(nil),       // 75: quorum.v1.DescribeQuorumResponse.Partition
-	(*DescribeQuorumResponse_PlanWait)(nil),        // 76: quorum.v1.DescribeQuorumResponse.PlanWait
-	(*DescribeQuorumResponse_ReplicaState)(nil),    // 77: quorum.v1.DescribeQuorumResponse.ReplicaState
-	(*DescribeQuorumResponse_PendingChange)(nil),   // 78: quorum.v1.DescribeQuorumResponse.PendingChange
-	(*AlterQuorumRequest_Topic)(nil),               // 79: quorum.v1.AlterQuorumRequest.Topic
-	(*AlterQuorumRequest_Partition)(nil),           // 80: quorum.v1.AlterQuorumRequest.Partition
-	(*AlterQuorumResponse_Topic)(nil),              // 81: quorum.v1.AlterQuorumResponse.Topic
-	(*AlterQuorumResponse_Partition)(nil),          // 82: quorum.v1.AlterQuorumResponse.Partition
-	(*ElectLeaderRequest_Topic)(nil),               // 83: quorum.v1.ElectLeaderRequest.Topic
-	(*ElectLeaderRequest_Partition)(nil),           // 84: quorum.v1.ElectLeaderRequest.Partition
-	(*ElectLeaderResponse_Topic)(nil),              // 85: quorum.v1.ElectLeaderResponse.Topic
-	(*ElectLeaderResponse_Partition)(nil),          // 86: quorum.v1.ElectLeaderResponse.Partition
-	(*DescribeClusterResponse_Node)(nil),           // 87: quorum.v1.DescribeClusterResponse.Node
-	(*DescribeNodeResponse_LostSnapshot)(nil),      // 88: quorum.v1.DescribeNodeResponse.LostSnapshot
-	(*DescribeNodeResponse_KeyTables)(nil),         // 89: quorum.v1.DescribeNodeResponse.KeyTables
-	(*DescribeNodeResponse_Disk)(nil),              // 90: quorum.v1.DescribeNodeResponse.Disk
-	(*DescribeNodeResponse_Peer)(nil),              // 91: quorum.v1.DescribeNodeResponse.Peer
-	(*DescribeNodeResponse_Certificate)(nil),       // 92: quorum.v1.DescribeNodeResponse.Certificate
-	(*DescribeNodeResponse_Details)(nil),           // 93: quorum.v1.DescribeNodeResponse.Details
-	nil,                                            // 94: quorum.v1.DescribeNodeResponse.Details.FlagsEntry
-	(*durationpb.Duration)(nil),                    // 95: google.protobuf.Duration
-	(*NodeEndpoints)(nil),                          // 96: quorum.v1.NodeEndpoints
-	(*timestamppb.Timestamp)(nil),                  // 97: google.protobuf.Timestamp
-	(*ReplicaKey)(nil),                             // 98: quorum.v1.ReplicaKey
-	(*status.Status)(nil),                          // 99: google.rpc.Status
-	(*ImageId)(nil),                                // 100: quorum.v1.ImageId
-	(*SnapshotId)(nil),                             // 101: quorum.v1.SnapshotId
-	(Soundness)(0),                                 // 102: quorum.v1.Soundness
-	(*errdetails.ErrorInfo)(nil),                   // 103: google.rpc.ErrorInfo
-	(*Endpoint)(nil),                               // 104: quorum.v1.Endpoint
+	(*TopicKeyUsage_Tenant)(nil),                   // 72: quorum.v1.TopicKeyUsage.Tenant
+	(*TopicKeyUsage_Limit)(nil),                    // 73: quorum.v1.TopicKeyUsage.Limit
+	(*DescribeQuorumRequest_Topic)(nil),            // 74: quorum.v1.DescribeQuorumRequest.Topic
+	(*DescribeQuorumResponse_Topic)(nil),           // 75: quorum.v1.DescribeQuorumResponse.Topic
+	(*DescribeQuorumResponse_Partition)(nil),       // 76: quorum.v1.DescribeQuorumResponse.Partition
+	(*DescribeQuorumResponse_PlanWait)(nil),        // 77: quorum.v1.DescribeQuorumResponse.PlanWait
+	(*DescribeQuorumResponse_ReplicaState)(nil),    // 78: quorum.v1.DescribeQuorumResponse.ReplicaState
+	(*DescribeQuorumResponse_PendingChange)(nil),   // 79: quorum.v1.DescribeQuorumResponse.PendingChange
+	(*AlterQuorumRequest_Topic)(nil),               // 80: quorum.v1.AlterQuorumRequest.Topic
+	(*AlterQuorumRequest_Partition)(nil),           // 81: quorum.v1.AlterQuorumRequest.Partition
+	(*AlterQuorumResponse_Topic)(nil),              // 82: quorum.v1.AlterQuorumResponse.Topic
+	(*AlterQuorumResponse_Partition)(nil),          // 83: quorum.v1.AlterQuorumResponse.Partition
+	(*ElectLeaderRequest_Topic)(nil),               // 84: quorum.v1.ElectLeaderRequest.Topic
+	(*ElectLeaderRequest_Partition)(nil),           // 85: quorum.v1.ElectLeaderRequest.Partition
+	(*ElectLeaderResponse_Topic)(nil),              // 86: quorum.v1.ElectLeaderResponse.Topic
+	(*ElectLeaderResponse_Partition)(nil),          // 87: quorum.v1.ElectLeaderResponse.Partition
+	(*DescribeClusterResponse_Node)(nil),           // 88: quorum.v1.DescribeClusterResponse.Node
+	(*DescribeNodeResponse_LostSnapshot)(nil),      // 89: quorum.v1.DescribeNodeResponse.LostSnapshot
+	(*DescribeNodeResponse_KeyTables)(nil),         // 90: quorum.v1.DescribeNodeResponse.KeyTables
+	(*DescribeNodeResponse_Disk)(nil),              // 91: quorum.v1.DescribeNodeResponse.Disk
+	(*DescribeNodeResponse_Peer)(nil),              // 92: quorum.v1.DescribeNodeResponse.Peer
+	(*DescribeNodeResponse_Certificate)(nil),       // 93: quorum.v1.DescribeNodeResponse.Certificate
+	(*DescribeNodeResponse_Details)(nil),           // 94: quorum.v1.DescribeNodeResponse.Details
+	nil,                                            // 95: quorum.v1.DescribeNodeResponse.Details.FlagsEntry
+	(*durationpb.Duration)(nil),                    // 96: google.protobuf.Duration
+	(*NodeEndpoints)(nil),                          // 97: quorum.v1.NodeEndpoints
+	(*timestamppb.Timestamp)(nil),                  // 98: google.protobuf.Timestamp
+	(*ReplicaKey)(nil),                             // 99: quorum.v1.ReplicaKey
+	(*status.Status)(nil),                          // 100: google.rpc.Status
+	(*ImageId)(nil),                                // 101: quorum.v1.ImageId
+	(*SnapshotId)(nil),                             // 102: quorum.v1.SnapshotId
+	(Soundness)(0),                                 // 103: quorum.v1.Soundness
+	(*errdetails.ErrorInfo)(nil),                   // 104: google.rpc.ErrorInfo
+	(*Endpoint)(nil),                               // 105: quorum.v1.Endpoint
 }
 var file_quorum_v1_admin_proto_depIdxs = []int32{
 	64,  // 0: quorum.v1.TopicDescription.partitions:type_name -> quorum.v1.TopicDescription.Partition
 	63,  // 1: quorum.v1.TopicDescription.config:type_name -> quorum.v1.TopicDescription.ConfigEntry
 	9,   // 2: quorum.v1.TopicDescription.origins:type_name -> quorum.v1.PartitionOrigin
-	95,  // 3: quorum.v1.CreateTopicRequest.timeout:type_name -> google.protobuf.Duration
+	96,  // 3: quorum.v1.CreateTopicRequest.timeout:type_name -> google.protobuf.Duration
 	65,  // 4: quorum.v1.CreateTopicRequest.config:type_name -> quorum.v1.CreateTopicRequest.ConfigEntry
 	9,   // 5: quorum.v1.CreateTopicRequest.origins:type_name -> quorum.v1.PartitionOrigin
 	10,  // 6: quorum.v1.CreateTopicResponse.topic:type_name -> quorum.v1.TopicDescription
-	95,  // 7: quorum.v1.DeleteTopicRequest.timeout:type_name -> google.protobuf.Duration
+	96,  // 7: quorum.v1.DeleteTopicRequest.timeout:type_name -> google.protobuf.Duration
 	66,  // 8: quorum.v1.AlterTopicRequest.config:type_name -> quorum.v1.AlterTopicRequest.ConfigEntry
-	95,  // 9: quorum.v1.AlterTopicRequest.timeout:type_name -> google.protobuf.Duration
+	96,  // 9: quorum.v1.AlterTopicRequest.timeout:type_name -> google.protobuf.Duration
 	10,  // 10: quorum.v1.AlterTopicResponse.topic:type_name -> quorum.v1.TopicDescription
 	67,  // 11: quorum.v1.TrimTopicRequest.topics:type_name -> quorum.v1.TrimTopicRequest.Topic
-	95,  // 12: quorum.v1.TrimTopicRequest.timeout:type_name -> google.protobuf.Duration
+	96,  // 12: quorum.v1.TrimTopicRequest.timeout:type_name -> google.protobuf.Duration
 	69,  // 13: quorum.v1.TrimTopicResponse.topics:type_name -> quorum.v1.TrimTopicResponse.Topic
 	10,  // 14: quorum.v1.ListTopicsResponse.topics:type_name -> quorum.v1.TopicDescription
 	10,  // 15: quorum.v1.DescribeTopicResponse.topic:type_name -> quorum.v1.TopicDescription
 	23,  // 16: quorum.v1.DescribeTopicResponse.keys:type_name -> quorum.v1.TopicKeyUsage
 	71,  // 17: quorum.v1.TopicKeyUsage.partitions:type_name -> quorum.v1.TopicKeyUsage.Partition
-	72,  // 18: quorum.v1.TopicKeyUsage.nearest_limit:type_name -> quorum.v1.TopicKeyUsage.Limit
-	73,  // 19: quorum.v1.DescribeQuorumRequest.topics:type_name -> quorum.v1.DescribeQuorumRequest.Topic
-	74,  // 20: quorum.v1.DescribeQuorumResponse.topics:type_name -> quorum.v1.DescribeQuorumResponse.Topic
-	96,  // 21: quorum.v1.DescribeQuorumResponse.nodes:type_name -> quorum.v1.NodeEndpoints
-	79,  // 22: quorum.v1.AlterQuorumRequest.topics:type_name -> quorum.v1.AlterQuorumRequest.Topic
-	95,  // 23: quorum.v1.AlterQuorumRequest.timeout:type_name -> google.protobuf.Duration
-	81,  // 24: quorum.v1.AlterQuorumResponse.topics:type_name -> quorum.v1.AlterQuorumResponse.Topic
+	73,  // 18: quorum.v1.TopicKeyUsage.nearest_limit:type_name -> quorum.v1.TopicKeyUsage.Limit
+	74,  // 19: quorum.v1.DescribeQuorumRequest.topics:type_name -> quorum.v1.DescribeQuorumRequest.Topic
+	75,  // 20: quorum.v1.DescribeQuorumResponse.topics:type_name -> quorum.v1.DescribeQuorumResponse.Topic
+	97,  // 21: quorum.v1.DescribeQuorumResponse.nodes:type_name -> quorum.v1.NodeEndpoints
+	80,  // 22: quorum.v1.AlterQuorumRequest.topics:type_name -> quorum.v1.AlterQuorumRequest.Topic
+	96,  // 23: quorum.v1.AlterQuorumRequest.timeout:type_name -> google.protobuf.Duration
+	82,  // 24: quorum.v1.AlterQuorumResponse.topics:type_name -> quorum.v1.AlterQuorumResponse.Topic
 	8,   // 25: quorum.v1.VoterChange.voter:type_name -> quorum.v1.ReplicaName
 	8,   // 26: quorum.v1.VoterChangeResult.voters:type_name -> quorum.v1.ReplicaName
 	8,   // 27: quorum.v1.AddVoterRequest.voter:type_name -> quorum.v1.ReplicaName
-	95,  // 28: quorum.v1.AddVoterRequest.timeout:type_name -> google.protobuf.Duration
+	96,  // 28: quorum.v1.AddVoterRequest.timeout:type_name -> google.protobuf.Duration
 	28,  // 29: quorum.v1.AddVoterRequest.changes:type_name -> quorum.v1.VoterChange
 	8,   // 30: quorum.v1.AddVoterResponse.voters:type_name -> quorum.v1.ReplicaName
 	29,  // 31: quorum.v1.AddVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
 	8,   // 32: quorum.v1.RemoveVoterRequest.voter:type_name -> quorum.v1.ReplicaName
-	95,  // 33: quorum.v1.RemoveVoterRequest.timeout:type_name -> google.protobuf.Duration
+	96,  // 33: quorum.v1.RemoveVoterRequest.timeout:type_name -> google.protobuf.Duration
 	28,  // 34: quorum.v1.RemoveVoterRequest.changes:type_name -> quorum.v1.VoterChange
 	8,   // 35: quorum.v1.RemoveVoterResponse.voters:type_name -> quorum.v1.ReplicaName
 	29,  // 36: quorum.v1.RemoveVoterResponse.results:type_name -> quorum.v1.VoterChangeResult
-	95,  // 37: quorum.v1.DrainNodeRequest.timeout:type_name -> google.protobuf.Duration
-	95,  // 38: quorum.v1.RemoveNodeRequest.timeout:type_name -> google.protobuf.Duration
-	83,  // 39: quorum.v1.ElectLeaderRequest.topics:type_name -> quorum.v1.ElectLeaderRequest.Topic
-	95,  // 40: quorum.v1.ElectLeaderRequest.timeout:type_name -> google.protobuf.Duration
-	85,  // 41: quorum.v1.ElectLeaderResponse.topics:type_name -> quorum.v1.ElectLeaderResponse.Topic
-	87,  // 42: quorum.v1.DescribeClusterResponse.nodes:type_name -> quorum.v1.DescribeClusterResponse.Node
-	95,  // 43: quorum.v1.UpgradeClusterRequest.timeout:type_name -> google.protobuf.Duration
-	95,  // 44: quorum.v1.RefillReplicaRequest.timeout:type_name -> google.protobuf.Duration
-	95,  // 45: quorum.v1.AllocateProducerIdsRequest.timeout:type_name -> google.protobuf.Duration
+	96,  // 37: quorum.v1.DrainNodeRequest.timeout:type_name -> google.protobuf.Duration
+	96,  // 38: quorum.v1.RemoveNodeRequest.timeout:type_name -> google.protobuf.Duration
+	84,  // 39: quorum.v1.ElectLeaderRequest.topics:type_name -> quorum.v1.ElectLeaderRequest.Topic
+	96,  // 40: quorum.v1.ElectLeaderRequest.timeout:type_name -> google.protobuf.Duration
+	86,  // 41: quorum.v1.ElectLeaderResponse.topics:type_name -> quorum.v1.ElectLeaderResponse.Topic
+	88,  // 42: quorum.v1.DescribeClusterResponse.nodes:type_name -> quorum.v1.DescribeClusterResponse.Node
+	96,  // 43: quorum.v1.UpgradeClusterRequest.timeout:type_name -> google.protobuf.Duration
+	96,  // 44: quorum.v1.RefillReplicaRequest.timeout:type_name -> google.protobuf.Duration
+	96,  // 45: quorum.v1.AllocateProducerIdsRequest.timeout:type_name -> google.protobuf.Duration
 	2,   // 46: quorum.v1.AccessGrant.role:type_name -> quorum.v1.AccessRole
-	97,  // 47: quorum.v1.StaticToken.expire_time:type_name -> google.protobuf.Timestamp
+	98,  // 47: quorum.v1.StaticToken.expire_time:type_name -> google.protobuf.Timestamp
 	48,  // 48: quorum.v1.AlterAccessRequest.put_grants:type_name -> quorum.v1.AccessGrant
 	48,  // 49: quorum.v1.AlterAccessRequest.delete_grants:type_name -> quorum.v1.AccessGrant
 	49,  // 50: quorum.v1.AlterAccessRequest.put_tokens:type_name -> quorum.v1.StaticToken
 	50,  // 51: quorum.v1.AlterAccessRequest.put_quotas:type_name -> quorum.v1.PrincipalQuota
 	51,  // 52: quorum.v1.AlterAccessRequest.put_topic_quotas:type_name -> quorum.v1.TopicQuota
-	95,  // 53: quorum.v1.AlterAccessRequest.timeout:type_name -> google.protobuf.Duration
+	96,  // 53: quorum.v1.AlterAccessRequest.timeout:type_name -> google.protobuf.Duration
 	48,  // 54: quorum.v1.DescribeAccessResponse.grants:type_name -> quorum.v1.AccessGrant
 	49,  // 55: quorum.v1.DescribeAccessResponse.tokens:type_name -> quorum.v1.StaticToken
 	50,  // 56: quorum.v1.DescribeAccessResponse.quotas:type_name -> quorum.v1.PrincipalQuota
 	51,  // 57: quorum.v1.DescribeAccessResponse.topic_quotas:type_name -> quorum.v1.TopicQuota
 	48,  // 58: quorum.v1.DescribeCallerResponse.grants:type_name -> quorum.v1.AccessGrant
 	50,  // 59: quorum.v1.DescribeCallerResponse.quota:type_name -> quorum.v1.PrincipalQuota
-	97,  // 60: quorum.v1.DescribeCallerResponse.token_expire_time:type_name -> google.protobuf.Timestamp
-	97,  // 61: quorum.v1.DescribeCallerResponse.certificate_expire_time:type_name -> google.protobuf.Timestamp
-	97,  // 62: quorum.v1.DescribeCallerResponse.certificate_start_time:type_name -> google.protobuf.Timestamp
-	97,  // 63: quorum.v1.DescribeCallerResponse.due_certificate_expire_time:type_name -> google.protobuf.Timestamp
-	97,  // 64: quorum.v1.DescribeNodeResponse.time:type_name -> google.protobuf.Timestamp
-	97,  // 65: quorum.v1.DescribeNodeResponse.start_time:type_name -> google.protobuf.Timestamp
-	90,  // 66: quorum.v1.DescribeNodeResponse.disk:type_name -> quorum.v1.DescribeNodeResponse.Disk
+	98,  // 60: quorum.v1.DescribeCallerResponse.token_expire_time:type_name -> google.protobuf.Timestamp
+	98,  // 61: quorum.v1.DescribeCallerResponse.certificate_expire_time:type_name -> google.protobuf.Timestamp
+	98,  // 62: quorum.v1.DescribeCallerResponse.certificate_start_time:type_name -> google.protobuf.Timestamp
+	98,  // 63: quorum.v1.DescribeCallerResponse.due_certificate_expire_time:type_name -> google.protobuf.Timestamp
+	98,  // 64: quorum.v1.DescribeNodeResponse.time:type_name -> google.protobuf.Timestamp
+	98,  // 65: quorum.v1.DescribeNodeResponse.start_time:type_name -> google.protobuf.Timestamp
+	91,  // 66: quorum.v1.DescribeNodeResponse.disk:type_name -> quorum.v1.DescribeNodeResponse.Disk
 	59,  // 67: quorum.v1.DescribeNodeResponse.append_times:type_name -> quorum.v1.DurationHistogram
-	91,  // 68: quorum.v1.DescribeNodeResponse.peers:type_name -> quorum.v1.DescribeNodeResponse.Peer
-	92,  // 69: quorum.v1.DescribeNodeResponse.certificates:type_name -> quorum.v1.DescribeNodeResponse.Certificate
-	93,  // 70: quorum.v1.DescribeNodeResponse.details:type_name -> quorum.v1.DescribeNodeResponse.Details
-	98,  // 71: quorum.v1.DescribeNodeResponse.refused_by:type_name -> quorum.v1.ReplicaKey
-	89,  // 72: quorum.v1.DescribeNodeResponse.key_tables:type_name -> quorum.v1.DescribeNodeResponse.KeyTables
-	88,  // 73: quorum.v1.DescribeNodeResponse.lost_snapshots:type_name -> quorum.v1.DescribeNodeResponse.LostSnapshot
+	92,  // 68: quorum.v1.DescribeNodeResponse.peers:type_name -> quorum.v1.DescribeNodeResponse.Peer
+	93,  // 69: quorum.v1.DescribeNodeResponse.certificates:type_name -> quorum.v1.DescribeNodeResponse.Certificate
+	94,  // 70: quorum.v1.DescribeNodeResponse.details:type_name -> quorum.v1.DescribeNodeResponse.Details
+	99,  // 71: quorum.v1.DescribeNodeResponse.refused_by:type_name -> quorum.v1.ReplicaKey
+	90,  // 72: quorum.v1.DescribeNodeResponse.key_tables:type_name -> quorum.v1.DescribeNodeResponse.KeyTables
+	89,  // 73: quorum.v1.DescribeNodeResponse.lost_snapshots:type_name -> quorum.v1.DescribeNodeResponse.LostSnapshot
 	7,   // 74: quorum.v1.SetStopNoticeRequest.stage:type_name -> quorum.v1.SetStopNoticeRequest.Stage
 	0,   // 75: quorum.v1.TopicDescription.Partition.state:type_name -> quorum.v1.PartitionState
 	8,   // 76: quorum.v1.TopicDescription.Partition.replicas:type_name -> quorum.v1.ReplicaName
 	68,  // 77: quorum.v1.TrimTopicRequest.Topic.partitions:type_name -> quorum.v1.TrimTopicRequest.Partition
 	70,  // 78: quorum.v1.TrimTopicResponse.Topic.partitions:type_name -> quorum.v1.TrimTopicResponse.Partition
-	99,  // 79: quorum.v1.TrimTopicResponse.Partition.error:type_name -> google.rpc.Status
-	3,   // 80: quorum.v1.TopicKeyUsage.Limit.kind:type_name -> quorum.v1.TopicKeyUsage.LimitKind
-	99,  // 81: quorum.v1.DescribeQuorumResponse.Topic.error:type_name -> google.rpc.Status
-	75,  // 82: quorum.v1.DescribeQuorumResponse.Topic.partitions:type_name -> quorum.v1.DescribeQuorumResponse.Partition
-	99,  // 83: quorum.v1.DescribeQuorumResponse.Partition.error:type_name -> google.rpc.Status
-	77,  // 84: quorum.v1.DescribeQuorumResponse.Partition.current_voters:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
-	77,  // 85: quorum.v1.DescribeQuorumResponse.Partition.observers:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
-	8,   // 86: quorum.v1.DescribeQuorumResponse.Partition.committed_voters:type_name -> quorum.v1.ReplicaName
-	78,  // 87: quorum.v1.DescribeQuorumResponse.Partition.pending_change:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange
-	8,   // 88: quorum.v1.DescribeQuorumResponse.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
-	100, // 89: quorum.v1.DescribeQuorumResponse.Partition.image:type_name -> quorum.v1.ImageId
-	76,  // 90: quorum.v1.DescribeQuorumResponse.Partition.plan_wait:type_name -> quorum.v1.DescribeQuorumResponse.PlanWait
-	1,   // 91: quorum.v1.DescribeQuorumResponse.ReplicaState.role:type_name -> quorum.v1.ReplicaRole
-	97,  // 92: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_time:type_name -> google.protobuf.Timestamp
-	97,  // 93: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_time:type_name -> google.protobuf.Timestamp
-	95,  // 94: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_age:type_name -> google.protobuf.Duration
-	95,  // 95: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_age:type_name -> google.protobuf.Duration
-	101, // 96: quorum.v1.DescribeQuorumResponse.ReplicaState.loading_snapshot:type_name -> quorum.v1.SnapshotId
-	102, // 97: quorum.v1.DescribeQuorumResponse.ReplicaState.soundness:type_name -> quorum.v1.Soundness
-	4,   // 98: quorum.v1.DescribeQuorumResponse.PendingChange.kind:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange.Kind
-	8,   // 99: quorum.v1.DescribeQuorumResponse.PendingChange.replica:type_name -> quorum.v1.ReplicaName
-	95,  // 100: quorum.v1.DescribeQuorumResponse.PendingChange.age:type_name -> google.protobuf.Duration
-	103, // 101: quorum.v1.DescribeQuorumResponse.PendingChange.blocked:type_name -> google.rpc.ErrorInfo
-	80,  // 102: quorum.v1.AlterQuorumRequest.Topic.partitions:type_name -> quorum.v1.AlterQuorumRequest.Partition
-	8,   // 103: quorum.v1.AlterQuorumRequest.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
-	82,  // 104: quorum.v1.AlterQuorumResponse.Topic.partitions:type_name -> quorum.v1.AlterQuorumResponse.Partition
-	99,  // 105: quorum.v1.AlterQuorumResponse.Partition.error:type_name -> google.rpc.Status
-	84,  // 106: quorum.v1.ElectLeaderRequest.Topic.partitions:type_name -> quorum.v1.ElectLeaderRequest.Partition
-	86,  // 107: quorum.v1.ElectLeaderResponse.Topic.partitions:type_name -> quorum.v1.ElectLeaderResponse.Partition
-	99,  // 108: quorum.v1.ElectLeaderResponse.Partition.error:type_name -> google.rpc.Status
-	104, // 109: quorum.v1.DescribeClusterResponse.Node.endpoints:type_name -> quorum.v1.Endpoint
-	23,  // 110: quorum.v1.DescribeNodeResponse.KeyTables.topics:type_name -> quorum.v1.TopicKeyUsage
-	5,   // 111: quorum.v1.DescribeNodeResponse.Disk.room:type_name -> quorum.v1.DescribeNodeResponse.Room
-	59,  // 112: quorum.v1.DescribeNodeResponse.Disk.sync_times:type_name -> quorum.v1.DurationHistogram
-	59,  // 113: quorum.v1.DescribeNodeResponse.Disk.recent_sync_times:type_name -> quorum.v1.DurationHistogram
-	95,  // 114: quorum.v1.DescribeNodeResponse.Disk.sync_outstanding:type_name -> google.protobuf.Duration
-	6,   // 115: quorum.v1.DescribeNodeResponse.Peer.large_probe:type_name -> quorum.v1.DescribeNodeResponse.LargeProbe
-	97,  // 116: quorum.v1.DescribeNodeResponse.Certificate.expire_time:type_name -> google.protobuf.Timestamp
-	97,  // 117: quorum.v1.DescribeNodeResponse.Certificate.start_time:type_name -> google.protobuf.Timestamp
-	94,  // 118: quorum.v1.DescribeNodeResponse.Details.flags:type_name -> quorum.v1.DescribeNodeResponse.Details.FlagsEntry
-	11,  // 119: quorum.v1.AdminService.CreateTopic:input_type -> quorum.v1.CreateTopicRequest
-	13,  // 120: quorum.v1.AdminService.DeleteTopic:input_type -> quorum.v1.DeleteTopicRequest
-	15,  // 121: quorum.v1.AdminService.AlterTopic:input_type -> quorum.v1.AlterTopicRequest
-	17,  // 122: quorum.v1.AdminService.TrimTopic:input_type -> quorum.v1.TrimTopicRequest
-	19,  // 123: quorum.v1.AdminService.ListTopics:input_type -> quorum.v1.ListTopicsRequest
-	21,  // 124: quorum.v1.AdminService.DescribeTopic:input_type -> quorum.v1.DescribeTopicRequest
-	24,  // 125: quorum.v1.AdminService.DescribeQuorum:input_type -> quorum.v1.DescribeQuorumRequest
-	26,  // 126: quorum.v1.AdminService.AlterQuorum:input_type -> quorum.v1.AlterQuorumRequest
-	30,  // 127: quorum.v1.AdminService.AddVoter:input_type -> quorum.v1.AddVoterRequest
-	32,  // 128: quorum.v1.AdminService.RemoveVoter:input_type -> quorum.v1.RemoveVoterRequest
-	34,  // 129: quorum.v1.AdminService.DrainNode:input_type -> quorum.v1.DrainNodeRequest
-	36,  // 130: quorum.v1.AdminService.RemoveNode:input_type -> quorum.v1.RemoveNodeRequest
-	38,  // 131: quorum.v1.AdminService.ElectLeader:input_type -> quorum.v1.ElectLeaderRequest
-	40,  // 132: quorum.v1.AdminService.DescribeCluster:input_type -> quorum.v1.DescribeClusterRequest
-	42,  // 133: quorum.v1.AdminService.UpgradeCluster:input_type -> quorum.v1.UpgradeClusterRequest
-	44,  // 134: quorum.v1.AdminService.RefillReplica:input_type -> quorum.v1.RefillReplicaRequest
-	46,  // 135: quorum.v1.AdminService.AllocateProducerIds:input_type -> quorum.v1.AllocateProducerIdsRequest
-	52,  // 136: quorum.v1.AdminService.AlterAccess:input_type -> quorum.v1.AlterAccessRequest
-	54,  // 137: quorum.v1.AdminService.DescribeAccess:input_type -> quorum.v1.DescribeAccessRequest
-	56,  // 138: quorum.v1.AdminService.DescribeCaller:input_type -> quorum.v1.DescribeCallerRequest
-	58,  // 139: quorum.v1.AdminService.DescribeNode:input_type -> quorum.v1.DescribeNodeRequest
-	61,  // 140: quorum.v1.AdminService.SetStopNotice:input_type -> quorum.v1.SetStopNoticeRequest
-	12,  // 141: quorum.v1.AdminService.CreateTopic:output_type -> quorum.v1.CreateTopicResponse
-	14,  // 142: quorum.v1.AdminService.DeleteTopic:output_type -> quorum.v1.DeleteTopicResponse
-	16,  // 143: quorum.v1.AdminService.AlterTopic:output_type -> quorum.v1.AlterTopicResponse
-	18,  // 144: quorum.v1.AdminService.TrimTopic:output_type -> quorum.v1.TrimTopicResponse
-	20,  // 145: quorum.v1.AdminService.ListTopics:output_type -> quorum.v1.ListTopicsResponse
-	22,  // 146: quorum.v1.AdminService.DescribeTopic:output_type -> quorum.v1.DescribeTopicResponse
-	25,  // 147: quorum.v1.AdminService.DescribeQuorum:output_type -> quorum.v1.DescribeQuorumResponse
-	27,  // 148: quorum.v1.AdminService.AlterQuorum:output_type -> quorum.v1.AlterQuorumResponse
-	31,  // 149: quorum.v1.AdminService.AddVoter:output_type -> quorum.v1.AddVoterResponse
-	33,  // 150: quorum.v1.AdminService.RemoveVoter:output_type -> quorum.v1.RemoveVoterResponse
-	35,  // 151: quorum.v1.AdminService.DrainNode:output_type -> quorum.v1.DrainNodeResponse
-	37,  // 152: quorum.v1.AdminService.RemoveNode:output_type -> quorum.v1.RemoveNodeResponse
-	39,  // 153: quorum.v1.AdminService.ElectLeader:output_type -> quorum.v1.ElectLeaderResponse
-	41,  // 154: quorum.v1.AdminService.DescribeCluster:output_type -> quorum.v1.DescribeClusterResponse
-	43,  // 155: quorum.v1.AdminService.UpgradeCluster:output_type -> quorum.v1.UpgradeClusterResponse
-	45,  // 156: quorum.v1.AdminService.RefillReplica:output_type -> quorum.v1.RefillReplicaResponse
-	47,  // 157: quorum.v1.AdminService.AllocateProducerIds:output_type -> quorum.v1.AllocateProducerIdsResponse
-	53,  // 158: quorum.v1.AdminService.AlterAccess:output_type -> quorum.v1.AlterAccessResponse
-	55,  // 159: quorum.v1.AdminService.DescribeAccess:output_type -> quorum.v1.DescribeAccessResponse
-	57,  // 160: quorum.v1.AdminService.DescribeCaller:output_type -> quorum.v1.DescribeCallerResponse
-	60,  // 161: quorum.v1.AdminService.DescribeNode:output_type -> quorum.v1.DescribeNodeResponse
-	62,  // 162: quorum.v1.AdminService.SetStopNotice:output_type -> quorum.v1.SetStopNoticeResponse
-	141, // [141:163] is the sub-list for method output_type
-	119, // [119:141] is the sub-list for method input_type
-	119, // [119:119] is the sub-list for extension type_name
-	119, // [119:119] is the sub-list for extension extendee
-	0,   // [0:119] is the sub-list for field type_name
+	100, // 79: quorum.v1.TrimTopicResponse.Partition.error:type_name -> google.rpc.Status
+	72,  // 80: quorum.v1.TopicKeyUsage.Partition.largest_tenants:type_name -> quorum.v1.TopicKeyUsage.Tenant
+	3,   // 81: quorum.v1.TopicKeyUsage.Limit.kind:type_name -> quorum.v1.TopicKeyUsage.LimitKind
+	100, // 82: quorum.v1.DescribeQuorumResponse.Topic.error:type_name -> google.rpc.Status
+	76,  // 83: quorum.v1.DescribeQuorumResponse.Topic.partitions:type_name -> quorum.v1.DescribeQuorumResponse.Partition
+	100, // 84: quorum.v1.DescribeQuorumResponse.Partition.error:type_name -> google.rpc.Status
+	78,  // 85: quorum.v1.DescribeQuorumResponse.Partition.current_voters:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
+	78,  // 86: quorum.v1.DescribeQuorumResponse.Partition.observers:type_name -> quorum.v1.DescribeQuorumResponse.ReplicaState
+	8,   // 87: quorum.v1.DescribeQuorumResponse.Partition.committed_voters:type_name -> quorum.v1.ReplicaName
+	79,  // 88: quorum.v1.DescribeQuorumResponse.Partition.pending_change:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange
+	8,   // 89: quorum.v1.DescribeQuorumResponse.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
+	101, // 90: quorum.v1.DescribeQuorumResponse.Partition.image:type_name -> quorum.v1.ImageId
+	77,  // 91: quorum.v1.DescribeQuorumResponse.Partition.plan_wait:type_name -> quorum.v1.DescribeQuorumResponse.PlanWait
+	1,   // 92: quorum.v1.DescribeQuorumResponse.ReplicaState.role:type_name -> quorum.v1.ReplicaRole
+	98,  // 93: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_time:type_name -> google.protobuf.Timestamp
+	98,  // 94: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_time:type_name -> google.protobuf.Timestamp
+	96,  // 95: quorum.v1.DescribeQuorumResponse.ReplicaState.last_fetch_age:type_name -> google.protobuf.Duration
+	96,  // 96: quorum.v1.DescribeQuorumResponse.ReplicaState.last_caught_up_age:type_name -> google.protobuf.Duration
+	102, // 97: quorum.v1.DescribeQuorumResponse.ReplicaState.loading_snapshot:type_name -> quorum.v1.SnapshotId
+	103, // 98: quorum.v1.DescribeQuorumResponse.ReplicaState.soundness:type_name -> quorum.v1.Soundness
+	4,   // 99: quorum.v1.DescribeQuorumResponse.PendingChange.kind:type_name -> quorum.v1.DescribeQuorumResponse.PendingChange.Kind
+	8,   // 100: quorum.v1.DescribeQuorumResponse.PendingChange.replica:type_name -> quorum.v1.ReplicaName
+	96,  // 101: quorum.v1.DescribeQuorumResponse.PendingChange.age:type_name -> google.protobuf.Duration
+	104, // 102: quorum.v1.DescribeQuorumResponse.PendingChange.blocked:type_name -> google.rpc.ErrorInfo
+	81,  // 103: quorum.v1.AlterQuorumRequest.Topic.partitions:type_name -> quorum.v1.AlterQuorumRequest.Partition
+	8,   // 104: quorum.v1.AlterQuorumRequest.Partition.target_replicas:type_name -> quorum.v1.ReplicaName
+	83,  // 105: quorum.v1.AlterQuorumResponse.Topic.partitions:type_name -> quorum.v1.AlterQuorumResponse.Partition
+	100, // 106: quorum.v1.AlterQuorumResponse.Partition.error:type_name -> google.rpc.Status
+	85,  // 107: quorum.v1.ElectLeaderRequest.Topic.partitions:type_name -> quorum.v1.ElectLeaderRequest.Partition
+	87,  // 108: quorum.v1.ElectLeaderResponse.Topic.partitions:type_name -> quorum.v1.ElectLeaderResponse.Partition
+	100, // 109: quorum.v1.ElectLeaderResponse.Partition.error:type_name -> google.rpc.Status
+	105, // 110: quorum.v1.DescribeClusterResponse.Node.endpoints:type_name -> quorum.v1.Endpoint
+	23,  // 111: quorum.v1.DescribeNodeResponse.KeyTables.topics:type_name -> quorum.v1.TopicKeyUsage
+	5,   // 112: quorum.v1.DescribeNodeResponse.Disk.room:type_name -> quorum.v1.DescribeNodeResponse.Room
+	59,  // 113: quorum.v1.DescribeNodeResponse.Disk.sync_times:type_name -> quorum.v1.DurationHistogram
+	59,  // 114: quorum.v1.DescribeNodeResponse.Disk.recent_sync_times:type_name -> quorum.v1.DurationHistogram
+	96,  // 115: quorum.v1.DescribeNodeResponse.Disk.sync_outstanding:type_name -> google.protobuf.Duration
+	6,   // 116: quorum.v1.DescribeNodeResponse.Peer.large_probe:type_name -> quorum.v1.DescribeNodeResponse.LargeProbe
+	98,  // 117: quorum.v1.DescribeNodeResponse.Certificate.expire_time:type_name -> google.protobuf.Timestamp
+	98,  // 118: quorum.v1.DescribeNodeResponse.Certificate.start_time:type_name -> google.protobuf.Timestamp
+	95,  // 119: quorum.v1.DescribeNodeResponse.Details.flags:type_name -> quorum.v1.DescribeNodeResponse.Details.FlagsEntry
+	11,  // 120: quorum.v1.AdminService.CreateTopic:input_type -> quorum.v1.CreateTopicRequest
+	13,  // 121: quorum.v1.AdminService.DeleteTopic:input_type -> quorum.v1.DeleteTopicRequest
+	15,  // 122: quorum.v1.AdminService.AlterTopic:input_type -> quorum.v1.AlterTopicRequest
+	17,  // 123: quorum.v1.AdminService.TrimTopic:input_type -> quorum.v1.TrimTopicRequest
+	19,  // 124: quorum.v1.AdminService.ListTopics:input_type -> quorum.v1.ListTopicsRequest
+	21,  // 125: quorum.v1.AdminService.DescribeTopic:input_type -> quorum.v1.DescribeTopicRequest
+	24,  // 126: quorum.v1.AdminService.DescribeQuorum:input_type -> quorum.v1.DescribeQuorumRequest
+	26,  // 127: quorum.v1.AdminService.AlterQuorum:input_type -> quorum.v1.AlterQuorumRequest
+	30,  // 128: quorum.v1.AdminService.AddVoter:input_type -> quorum.v1.AddVoterRequest
+	32,  // 129: quorum.v1.AdminService.RemoveVoter:input_type -> quorum.v1.RemoveVoterRequest
+	34,  // 130: quorum.v1.AdminService.DrainNode:input_type -> quorum.v1.DrainNodeRequest
+	36,  // 131: quorum.v1.AdminService.RemoveNode:input_type -> quorum.v1.RemoveNodeRequest
+	38,  // 132: quorum.v1.AdminService.ElectLeader:input_type -> quorum.v1.ElectLeaderRequest
+	40,  // 133: quorum.v1.AdminService.DescribeCluster:input_type -> quorum.v1.DescribeClusterRequest
+	42,  // 134: quorum.v1.AdminService.UpgradeCluster:input_type -> quorum.v1.UpgradeClusterRequest
+	44,  // 135: quorum.v1.AdminService.RefillReplica:input_type -> quorum.v1.RefillReplicaRequest
+	46,  // 136: quorum.v1.AdminService.AllocateProducerIds:input_type -> quorum.v1.AllocateProducerIdsRequest
+	52,  // 137: quorum.v1.AdminService.AlterAccess:input_type -> quorum.v1.AlterAccessRequest
+	54,  // 138: quorum.v1.AdminService.DescribeAccess:input_type -> quorum.v1.DescribeAccessRequest
+	56,  // 139: quorum.v1.AdminService.DescribeCaller:input_type -> quorum.v1.DescribeCallerRequest
+	58,  // 140: quorum.v1.AdminService.DescribeNode:input_type -> quorum.v1.DescribeNodeRequest
+	61,  // 141: quorum.v1.AdminService.SetStopNotice:input_type -> quorum.v1.SetStopNoticeRequest
+	12,  // 142: quorum.v1.AdminService.CreateTopic:output_type -> quorum.v1.CreateTopicResponse
+	14,  // 143: quorum.v1.AdminService.DeleteTopic:output_type -> quorum.v1.DeleteTopicResponse
+	16,  // 144: quorum.v1.AdminService.AlterTopic:output_type -> quorum.v1.AlterTopicResponse
+	18,  // 145: quorum.v1.AdminService.TrimTopic:output_type -> quorum.v1.TrimTopicResponse
+	20,  // 146: quorum.v1.AdminService.ListTopics:output_type -> quorum.v1.ListTopicsResponse
+	22,  // 147: quorum.v1.AdminService.DescribeTopic:output_type -> quorum.v1.DescribeTopicResponse
+	25,  // 148: quorum.v1.AdminService.DescribeQuorum:output_type -> quorum.v1.DescribeQuorumResponse
+	27,  // 149: quorum.v1.AdminService.AlterQuorum:output_type -> quorum.v1.AlterQuorumResponse
+	31,  // 150: quorum.v1.AdminService.AddVoter:output_type -> quorum.v1.AddVoterResponse
+	33,  // 151: quorum.v1.AdminService.RemoveVoter:output_type -> quorum.v1.RemoveVoterResponse
+	35,  // 152: quorum.v1.AdminService.DrainNode:output_type -> quorum.v1.DrainNodeResponse
+	37,  // 153: quorum.v1.AdminService.RemoveNode:output_type -> quorum.v1.RemoveNodeResponse
+	39,  // 154: quorum.v1.AdminService.ElectLeader:output_type -> quorum.v1.ElectLeaderResponse
+	41,  // 155: quorum.v1.AdminService.DescribeCluster:output_type -> quorum.v1.DescribeClusterResponse
+	43,  // 156: quorum.v1.AdminService.UpgradeCluster:output_type -> quorum.v1.UpgradeClusterResponse
+	45,  // 157: quorum.v1.AdminService.RefillReplica:output_type -> quorum.v1.RefillReplicaResponse
+	47,  // 158: quorum.v1.AdminService.AllocateProducerIds:output_type -> quorum.v1.AllocateProducerIdsResponse
+	53,  // 159: quorum.v1.AdminService.AlterAccess:output_type -> quorum.v1.AlterAccessResponse
+	55,  // 160: quorum.v1.AdminService.DescribeAccess:output_type -> quorum.v1.DescribeAccessResponse
+	57,  // 161: quorum.v1.AdminService.DescribeCaller:output_type -> quorum.v1.DescribeCallerResponse
+	60,  // 162: quorum.v1.AdminService.DescribeNode:output_type -> quorum.v1.DescribeNodeResponse
+	62,  // 163: quorum.v1.AdminService.SetStopNotice:output_type -> quorum.v1.SetStopNoticeResponse
+	142, // [142:164] is the sub-list for method output_type
+	120, // [120:142] is the sub-list for method input_type
+	120, // [120:120] is the sub-list for extension type_name
+	120, // [120:120] is the sub-list for extension extendee
+	0,   // [0:120] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_admin_proto_init() }
@@ -8578,27 +8661,27 @@ func file_quorum_v1_admin_proto_init() {
 	file_quorum_v1_admin_proto_msgTypes[60].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[62].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[63].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[64].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[66].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[65].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[67].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[68].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[69].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[70].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[72].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[74].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[76].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[78].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[71].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[73].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[75].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[77].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[79].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[80].OneofWrappers = []any{}
-	file_quorum_v1_admin_proto_msgTypes[82].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[81].OneofWrappers = []any{}
 	file_quorum_v1_admin_proto_msgTypes[83].OneofWrappers = []any{}
+	file_quorum_v1_admin_proto_msgTypes[84].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_admin_proto_rawDesc), len(file_quorum_v1_admin_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   87,
+			NumMessages:   88,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -405,7 +405,8 @@ const (
 	// written. Read the key, and decide again; the holder of a lock must stop. Metadata: condition
 	// (its index in a Txn), version (absent if the key has no value). If the key has one, the details
 	// also have its KeyEntry, without a key or a value above 1 KiB. For a Txn with several
-	// conditions, false_conditions has the indexes of all false ones, such as "0,3".
+	// conditions, false_conditions has the indexes of all false ones, such as "0,3". With `if_owner`,
+	// log_end is the offset up to which a reader must read to see what made the condition false.
 	ErrorReason_ERROR_REASON_CONDITION_FAILED ErrorReason = 51
 	// OUT_OF_RANGE: History cannot return all writes that the request asks for, because a compaction
 	// has removed some, perhaps between two pages. Start again with a time from `complete_since` on,

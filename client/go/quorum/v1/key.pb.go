@@ -1961,10 +1961,10 @@ func (x *WatchResponse) GetTopicId() uint64 {
 	return 0
 }
 
-// A condition on one key.
+// A condition on one key, or on the partition's owner.
 type TxnRequest_Condition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The key. Required, as in DeleteRequest.
+	// The key. Required, as in DeleteRequest, but absent with `if_owner`.
 	//
 	// Types that are valid to be assigned to KeyKind:
 	//
@@ -1979,6 +1979,7 @@ type TxnRequest_Condition struct {
 	//	*TxnRequest_Condition_IfValue
 	//	*TxnRequest_Condition_IfBinaryValue
 	//	*TxnRequest_Condition_IfAbsent
+	//	*TxnRequest_Condition_IfOwner
 	Condition     isTxnRequest_Condition_Condition `protobuf_oneof:"condition"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2082,6 +2083,15 @@ func (x *TxnRequest_Condition) GetIfAbsent() bool {
 	return false
 }
 
+func (x *TxnRequest_Condition) GetIfOwner() *TxnRequest_Owner {
+	if x != nil {
+		if x, ok := x.Condition.(*TxnRequest_Condition_IfOwner); ok {
+			return x.IfOwner
+		}
+	}
+	return nil
+}
+
 type isTxnRequest_Condition_KeyKind interface {
 	isTxnRequest_Condition_KeyKind()
 }
@@ -2115,13 +2125,19 @@ type TxnRequest_Condition_IfValue struct {
 }
 
 type TxnRequest_Condition_IfBinaryValue struct {
-	// The same as bytes.
+	// The same as bytes. It may be empty if the Txn has `if_owner`.
 	IfBinaryValue []byte `protobuf:"bytes,5,opt,name=if_binary_value,json=ifBinaryValue,proto3,oneof"`
 }
 
 type TxnRequest_Condition_IfAbsent struct {
 	// The key has no value. Must be true.
 	IfAbsent bool `protobuf:"varint,6,opt,name=if_absent,json=ifAbsent,proto3,oneof"`
+}
+
+type TxnRequest_Condition_IfOwner struct {
+	// This grant is the partition's current one, so a replaced owner writes nothing. At most one
+	// for a Txn. Once it is false, it never holds again.
+	IfOwner *TxnRequest_Owner `protobuf:"bytes,7,opt,name=if_owner,json=ifOwner,proto3,oneof"`
 }
 
 func (*TxnRequest_Condition_IfVersion) isTxnRequest_Condition_Condition() {}
@@ -2131,6 +2147,63 @@ func (*TxnRequest_Condition_IfValue) isTxnRequest_Condition_Condition() {}
 func (*TxnRequest_Condition_IfBinaryValue) isTxnRequest_Condition_Condition() {}
 
 func (*TxnRequest_Condition_IfAbsent) isTxnRequest_Condition_Condition() {}
+
+func (*TxnRequest_Condition_IfOwner) isTxnRequest_Condition_Condition() {}
+
+// The producer of a grant of Lead (lead.proto), or of a name (InitProducer).
+type TxnRequest_Owner struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its id. Required, and at least 2^62.
+	ProducerId *int64 `protobuf:"varint,1,opt,name=producer_id,json=producerId,proto3,oneof" json:"producer_id,omitempty"`
+	// Its epoch. Required, and at least 0.
+	ProducerEpoch *int32 `protobuf:"varint,2,opt,name=producer_epoch,json=producerEpoch,proto3,oneof" json:"producer_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TxnRequest_Owner) Reset() {
+	*x = TxnRequest_Owner{}
+	mi := &file_quorum_v1_key_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TxnRequest_Owner) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TxnRequest_Owner) ProtoMessage() {}
+
+func (x *TxnRequest_Owner) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_key_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TxnRequest_Owner.ProtoReflect.Descriptor instead.
+func (*TxnRequest_Owner) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{7, 1}
+}
+
+func (x *TxnRequest_Owner) GetProducerId() int64 {
+	if x != nil && x.ProducerId != nil {
+		return *x.ProducerId
+	}
+	return 0
+}
+
+func (x *TxnRequest_Owner) GetProducerEpoch() int32 {
+	if x != nil && x.ProducerEpoch != nil {
+		return *x.ProducerEpoch
+	}
+	return 0
+}
 
 // Sets one key.
 type TxnRequest_Put struct {
@@ -2157,7 +2230,7 @@ type TxnRequest_Put struct {
 
 func (x *TxnRequest_Put) Reset() {
 	*x = TxnRequest_Put{}
-	mi := &file_quorum_v1_key_proto_msgTypes[14]
+	mi := &file_quorum_v1_key_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2169,7 +2242,7 @@ func (x *TxnRequest_Put) String() string {
 func (*TxnRequest_Put) ProtoMessage() {}
 
 func (x *TxnRequest_Put) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[14]
+	mi := &file_quorum_v1_key_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2182,7 +2255,7 @@ func (x *TxnRequest_Put) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Put.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Put) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_key_proto_rawDescGZIP(), []int{7, 1}
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{7, 2}
 }
 
 func (x *TxnRequest_Put) GetKeyKind() isTxnRequest_Put_KeyKind {
@@ -2294,7 +2367,7 @@ type TxnRequest_Delete struct {
 
 func (x *TxnRequest_Delete) Reset() {
 	*x = TxnRequest_Delete{}
-	mi := &file_quorum_v1_key_proto_msgTypes[15]
+	mi := &file_quorum_v1_key_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2306,7 +2379,7 @@ func (x *TxnRequest_Delete) String() string {
 func (*TxnRequest_Delete) ProtoMessage() {}
 
 func (x *TxnRequest_Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[15]
+	mi := &file_quorum_v1_key_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2319,7 +2392,7 @@ func (x *TxnRequest_Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Delete.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Delete) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_key_proto_rawDescGZIP(), []int{7, 2}
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{7, 3}
 }
 
 func (x *TxnRequest_Delete) GetKeyKind() isTxnRequest_Delete_KeyKind {
@@ -2487,7 +2560,7 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\x0eDeleteResponse\x12)\n" +
 	"\x05entry\x18\x01 \x01(\v2\x13.quorum.v1.KeyEntryR\x05entry\x12\x1e\n" +
 	"\btopic_id\x18\x02 \x01(\x04H\x00R\atopicId\x88\x01\x01B\v\n" +
-	"\t_topic_id\"\x80\b\n" +
+	"\t_topic_id\"\xb8\t\n" +
 	"\n" +
 	"TxnRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12?\n" +
@@ -2506,7 +2579,7 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18\x0f \x01(\tR\tclusterId\x12\x16\n" +
 	"\x06binary\x18\x11 \x01(\bR\x06binary\x12#\n" +
-	"\x04turn\x18\x12 \x01(\x0e2\x0f.quorum.v1.TurnR\x04turn\x1a\xe0\x01\n" +
+	"\x04turn\x18\x12 \x01(\x0e2\x0f.quorum.v1.TurnR\x04turn\x1a\x9a\x02\n" +
 	"\tCondition\x12\x12\n" +
 	"\x03key\x18\x01 \x01(\tH\x00R\x03key\x12\x1f\n" +
 	"\n" +
@@ -2515,10 +2588,17 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"if_version\x18\x03 \x01(\tH\x01R\tifVersion\x12\x1b\n" +
 	"\bif_value\x18\x04 \x01(\tH\x01R\aifValue\x12(\n" +
 	"\x0fif_binary_value\x18\x05 \x01(\fH\x01R\rifBinaryValue\x12\x1d\n" +
-	"\tif_absent\x18\x06 \x01(\bH\x01R\bifAbsentB\n" +
+	"\tif_absent\x18\x06 \x01(\bH\x01R\bifAbsent\x128\n" +
+	"\bif_owner\x18\a \x01(\v2\x1b.quorum.v1.TxnRequest.OwnerH\x01R\aifOwnerB\n" +
 	"\n" +
 	"\bkey_kindB\v\n" +
-	"\tcondition\x1a\xbe\x01\n" +
+	"\tcondition\x1a|\n" +
+	"\x05Owner\x12$\n" +
+	"\vproducer_id\x18\x01 \x01(\x03H\x00R\n" +
+	"producerId\x88\x01\x01\x12*\n" +
+	"\x0eproducer_epoch\x18\x02 \x01(\x05H\x01R\rproducerEpoch\x88\x01\x01B\x0e\n" +
+	"\f_producer_idB\x11\n" +
+	"\x0f_producer_epoch\x1a\xbe\x01\n" +
 	"\x03Put\x12\x12\n" +
 	"\x03key\x18\x01 \x01(\tH\x00R\x03key\x12\x1f\n" +
 	"\n" +
@@ -2637,7 +2717,7 @@ func file_quorum_v1_key_proto_rawDescGZIP() []byte {
 }
 
 var file_quorum_v1_key_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorum_v1_key_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_quorum_v1_key_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_quorum_v1_key_proto_goTypes = []any{
 	(Turn)(0),                     // 0: quorum.v1.Turn
 	(*KeyEntry)(nil),              // 1: quorum.v1.KeyEntry
@@ -2654,50 +2734,52 @@ var file_quorum_v1_key_proto_goTypes = []any{
 	(*WatchRequest)(nil),          // 12: quorum.v1.WatchRequest
 	(*WatchResponse)(nil),         // 13: quorum.v1.WatchResponse
 	(*TxnRequest_Condition)(nil),  // 14: quorum.v1.TxnRequest.Condition
-	(*TxnRequest_Put)(nil),        // 15: quorum.v1.TxnRequest.Put
-	(*TxnRequest_Delete)(nil),     // 16: quorum.v1.TxnRequest.Delete
-	(*durationpb.Duration)(nil),   // 17: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
+	(*TxnRequest_Owner)(nil),      // 15: quorum.v1.TxnRequest.Owner
+	(*TxnRequest_Put)(nil),        // 16: quorum.v1.TxnRequest.Put
+	(*TxnRequest_Delete)(nil),     // 17: quorum.v1.TxnRequest.Delete
+	(*durationpb.Duration)(nil),   // 18: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
 }
 var file_quorum_v1_key_proto_depIdxs = []int32{
-	17, // 0: quorum.v1.KeyEntry.ttl:type_name -> google.protobuf.Duration
-	18, // 1: quorum.v1.KeyEntry.time:type_name -> google.protobuf.Timestamp
-	17, // 2: quorum.v1.GetKeyRequest.timeout:type_name -> google.protobuf.Duration
+	18, // 0: quorum.v1.KeyEntry.ttl:type_name -> google.protobuf.Duration
+	19, // 1: quorum.v1.KeyEntry.time:type_name -> google.protobuf.Timestamp
+	18, // 2: quorum.v1.GetKeyRequest.timeout:type_name -> google.protobuf.Duration
 	1,  // 3: quorum.v1.GetKeyResponse.entry:type_name -> quorum.v1.KeyEntry
-	17, // 4: quorum.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	17, // 5: quorum.v1.PutRequest.timeout:type_name -> google.protobuf.Duration
+	18, // 4: quorum.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	18, // 5: quorum.v1.PutRequest.timeout:type_name -> google.protobuf.Duration
 	0,  // 6: quorum.v1.PutRequest.turn:type_name -> quorum.v1.Turn
 	1,  // 7: quorum.v1.PutResponse.entry:type_name -> quorum.v1.KeyEntry
-	17, // 8: quorum.v1.DeleteRequest.timeout:type_name -> google.protobuf.Duration
+	18, // 8: quorum.v1.DeleteRequest.timeout:type_name -> google.protobuf.Duration
 	1,  // 9: quorum.v1.DeleteResponse.entry:type_name -> quorum.v1.KeyEntry
 	14, // 10: quorum.v1.TxnRequest.conditions:type_name -> quorum.v1.TxnRequest.Condition
-	15, // 11: quorum.v1.TxnRequest.puts:type_name -> quorum.v1.TxnRequest.Put
-	16, // 12: quorum.v1.TxnRequest.deletes:type_name -> quorum.v1.TxnRequest.Delete
-	17, // 13: quorum.v1.TxnRequest.timeout:type_name -> google.protobuf.Duration
+	16, // 11: quorum.v1.TxnRequest.puts:type_name -> quorum.v1.TxnRequest.Put
+	17, // 12: quorum.v1.TxnRequest.deletes:type_name -> quorum.v1.TxnRequest.Delete
+	18, // 13: quorum.v1.TxnRequest.timeout:type_name -> google.protobuf.Duration
 	0,  // 14: quorum.v1.TxnRequest.turn:type_name -> quorum.v1.Turn
 	1,  // 15: quorum.v1.TxnResponse.entries:type_name -> quorum.v1.KeyEntry
-	17, // 16: quorum.v1.ListRequest.timeout:type_name -> google.protobuf.Duration
+	18, // 16: quorum.v1.ListRequest.timeout:type_name -> google.protobuf.Duration
 	1,  // 17: quorum.v1.ListResponse.entries:type_name -> quorum.v1.KeyEntry
-	17, // 18: quorum.v1.WatchRequest.progress_interval:type_name -> google.protobuf.Duration
+	18, // 18: quorum.v1.WatchRequest.progress_interval:type_name -> google.protobuf.Duration
 	1,  // 19: quorum.v1.WatchResponse.entries:type_name -> quorum.v1.KeyEntry
-	17, // 20: quorum.v1.TxnRequest.Put.ttl:type_name -> google.protobuf.Duration
-	2,  // 21: quorum.v1.KeyService.Get:input_type -> quorum.v1.GetKeyRequest
-	4,  // 22: quorum.v1.KeyService.Put:input_type -> quorum.v1.PutRequest
-	6,  // 23: quorum.v1.KeyService.Delete:input_type -> quorum.v1.DeleteRequest
-	8,  // 24: quorum.v1.KeyService.Txn:input_type -> quorum.v1.TxnRequest
-	10, // 25: quorum.v1.KeyService.List:input_type -> quorum.v1.ListRequest
-	12, // 26: quorum.v1.KeyService.Watch:input_type -> quorum.v1.WatchRequest
-	3,  // 27: quorum.v1.KeyService.Get:output_type -> quorum.v1.GetKeyResponse
-	5,  // 28: quorum.v1.KeyService.Put:output_type -> quorum.v1.PutResponse
-	7,  // 29: quorum.v1.KeyService.Delete:output_type -> quorum.v1.DeleteResponse
-	9,  // 30: quorum.v1.KeyService.Txn:output_type -> quorum.v1.TxnResponse
-	11, // 31: quorum.v1.KeyService.List:output_type -> quorum.v1.ListResponse
-	13, // 32: quorum.v1.KeyService.Watch:output_type -> quorum.v1.WatchResponse
-	27, // [27:33] is the sub-list for method output_type
-	21, // [21:27] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	15, // 20: quorum.v1.TxnRequest.Condition.if_owner:type_name -> quorum.v1.TxnRequest.Owner
+	18, // 21: quorum.v1.TxnRequest.Put.ttl:type_name -> google.protobuf.Duration
+	2,  // 22: quorum.v1.KeyService.Get:input_type -> quorum.v1.GetKeyRequest
+	4,  // 23: quorum.v1.KeyService.Put:input_type -> quorum.v1.PutRequest
+	6,  // 24: quorum.v1.KeyService.Delete:input_type -> quorum.v1.DeleteRequest
+	8,  // 25: quorum.v1.KeyService.Txn:input_type -> quorum.v1.TxnRequest
+	10, // 26: quorum.v1.KeyService.List:input_type -> quorum.v1.ListRequest
+	12, // 27: quorum.v1.KeyService.Watch:input_type -> quorum.v1.WatchRequest
+	3,  // 28: quorum.v1.KeyService.Get:output_type -> quorum.v1.GetKeyResponse
+	5,  // 29: quorum.v1.KeyService.Put:output_type -> quorum.v1.PutResponse
+	7,  // 30: quorum.v1.KeyService.Delete:output_type -> quorum.v1.DeleteResponse
+	9,  // 31: quorum.v1.KeyService.Txn:output_type -> quorum.v1.TxnResponse
+	11, // 32: quorum.v1.KeyService.List:output_type -> quorum.v1.ListResponse
+	13, // 33: quorum.v1.KeyService.Watch:output_type -> quorum.v1.WatchResponse
+	28, // [28:34] is the sub-list for method output_type
+	22, // [22:28] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_key_proto_init() }
@@ -2757,14 +2839,16 @@ func file_quorum_v1_key_proto_init() {
 		(*TxnRequest_Condition_IfValue)(nil),
 		(*TxnRequest_Condition_IfBinaryValue)(nil),
 		(*TxnRequest_Condition_IfAbsent)(nil),
+		(*TxnRequest_Condition_IfOwner)(nil),
 	}
-	file_quorum_v1_key_proto_msgTypes[14].OneofWrappers = []any{
+	file_quorum_v1_key_proto_msgTypes[14].OneofWrappers = []any{}
+	file_quorum_v1_key_proto_msgTypes[15].OneofWrappers = []any{
 		(*TxnRequest_Put_Key)(nil),
 		(*TxnRequest_Put_BinaryKey)(nil),
 		(*TxnRequest_Put_Value)(nil),
 		(*TxnRequest_Put_BinaryValue)(nil),
 	}
-	file_quorum_v1_key_proto_msgTypes[15].OneofWrappers = []any{
+	file_quorum_v1_key_proto_msgTypes[16].OneofWrappers = []any{
 		(*TxnRequest_Delete_Key)(nil),
 		(*TxnRequest_Delete_BinaryKey)(nil),
 	}
@@ -2774,7 +2858,7 @@ func file_quorum_v1_key_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_key_proto_rawDesc), len(file_quorum_v1_key_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

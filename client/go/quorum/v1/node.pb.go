@@ -26,6 +26,67 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// The methods that the stream carries. None of them sets a trailer.
+type ForwardRequest_Method int32
+
+const (
+	// Not valid.
+	ForwardRequest_METHOD_UNSPECIFIED ForwardRequest_Method = 0
+	// CommitService.Commit.
+	ForwardRequest_METHOD_COMMIT ForwardRequest_Method = 1
+	// KeyService.Txn.
+	ForwardRequest_METHOD_TXN ForwardRequest_Method = 2
+	// LogService.AppendBatch.
+	ForwardRequest_METHOD_APPEND_BATCH ForwardRequest_Method = 3
+	// LogService.ListOffsets, for a ReadIndex.
+	ForwardRequest_METHOD_LIST_OFFSETS ForwardRequest_Method = 4
+)
+
+// Enum value maps for ForwardRequest_Method.
+var (
+	ForwardRequest_Method_name = map[int32]string{
+		0: "METHOD_UNSPECIFIED",
+		1: "METHOD_COMMIT",
+		2: "METHOD_TXN",
+		3: "METHOD_APPEND_BATCH",
+		4: "METHOD_LIST_OFFSETS",
+	}
+	ForwardRequest_Method_value = map[string]int32{
+		"METHOD_UNSPECIFIED":  0,
+		"METHOD_COMMIT":       1,
+		"METHOD_TXN":          2,
+		"METHOD_APPEND_BATCH": 3,
+		"METHOD_LIST_OFFSETS": 4,
+	}
+)
+
+func (x ForwardRequest_Method) Enum() *ForwardRequest_Method {
+	p := new(ForwardRequest_Method)
+	*p = x
+	return p
+}
+
+func (x ForwardRequest_Method) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ForwardRequest_Method) Descriptor() protoreflect.EnumDescriptor {
+	return file_quorum_v1_node_proto_enumTypes[0].Descriptor()
+}
+
+func (ForwardRequest_Method) Type() protoreflect.EnumType {
+	return &file_quorum_v1_node_proto_enumTypes[0]
+}
+
+func (x ForwardRequest_Method) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ForwardRequest_Method.Descriptor instead.
+func (ForwardRequest_Method) EnumDescriptor() ([]byte, []int) {
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{7, 0}
+}
+
 // The id and the epoch to which a producer's name is bound.
 type BoundProducer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -574,6 +635,107 @@ func (*ReportPlansResponse) Descriptor() ([]byte, []int) {
 	return file_quorum_v1_node_proto_rawDescGZIP(), []int{6}
 }
 
+// The calls that have come since the sender's last message.
+type ForwardRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 1,024.
+	Calls         []*ForwardRequest_Call `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForwardRequest) Reset() {
+	*x = ForwardRequest{}
+	mi := &file_quorum_v1_node_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForwardRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForwardRequest) ProtoMessage() {}
+
+func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_node_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForwardRequest.ProtoReflect.Descriptor instead.
+func (*ForwardRequest) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ForwardRequest) GetCalls() []*ForwardRequest_Call {
+	if x != nil {
+		return x.Calls
+	}
+	return nil
+}
+
+// The calls that have ended since the receiver's last message.
+type ForwardResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In any order.
+	Answers []*ForwardResponse_Answer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
+	// True: the receiver is stopping. The sender sends no further calls, and closes its side.
+	Stopping      bool `protobuf:"varint,2,opt,name=stopping,proto3" json:"stopping,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForwardResponse) Reset() {
+	*x = ForwardResponse{}
+	mi := &file_quorum_v1_node_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForwardResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForwardResponse) ProtoMessage() {}
+
+func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_node_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForwardResponse.ProtoReflect.Descriptor instead.
+func (*ForwardResponse) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ForwardResponse) GetAnswers() []*ForwardResponse_Answer {
+	if x != nil {
+		return x.Answers
+	}
+	return nil
+}
+
+func (x *ForwardResponse) GetStopping() bool {
+	if x != nil {
+		return x.Stopping
+	}
+	return false
+}
+
 // The entries for one topic.
 type ExchangeBindingsRequest_Topic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -589,7 +751,7 @@ type ExchangeBindingsRequest_Topic struct {
 
 func (x *ExchangeBindingsRequest_Topic) Reset() {
 	*x = ExchangeBindingsRequest_Topic{}
-	mi := &file_quorum_v1_node_proto_msgTypes[7]
+	mi := &file_quorum_v1_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -601,7 +763,7 @@ func (x *ExchangeBindingsRequest_Topic) String() string {
 func (*ExchangeBindingsRequest_Topic) ProtoMessage() {}
 
 func (x *ExchangeBindingsRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[7]
+	mi := &file_quorum_v1_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -654,7 +816,7 @@ type ExchangeBindingsRequest_Partition struct {
 
 func (x *ExchangeBindingsRequest_Partition) Reset() {
 	*x = ExchangeBindingsRequest_Partition{}
-	mi := &file_quorum_v1_node_proto_msgTypes[8]
+	mi := &file_quorum_v1_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -666,7 +828,7 @@ func (x *ExchangeBindingsRequest_Partition) String() string {
 func (*ExchangeBindingsRequest_Partition) ProtoMessage() {}
 
 func (x *ExchangeBindingsRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[8]
+	mi := &file_quorum_v1_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -714,7 +876,7 @@ type ExchangeBindingsResponse_Topic struct {
 
 func (x *ExchangeBindingsResponse_Topic) Reset() {
 	*x = ExchangeBindingsResponse_Topic{}
-	mi := &file_quorum_v1_node_proto_msgTypes[9]
+	mi := &file_quorum_v1_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -726,7 +888,7 @@ func (x *ExchangeBindingsResponse_Topic) String() string {
 func (*ExchangeBindingsResponse_Topic) ProtoMessage() {}
 
 func (x *ExchangeBindingsResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[9]
+	mi := &file_quorum_v1_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -769,7 +931,7 @@ type ExchangeBindingsResponse_Partition struct {
 
 func (x *ExchangeBindingsResponse_Partition) Reset() {
 	*x = ExchangeBindingsResponse_Partition{}
-	mi := &file_quorum_v1_node_proto_msgTypes[10]
+	mi := &file_quorum_v1_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -781,7 +943,7 @@ func (x *ExchangeBindingsResponse_Partition) String() string {
 func (*ExchangeBindingsResponse_Partition) ProtoMessage() {}
 
 func (x *ExchangeBindingsResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[10]
+	mi := &file_quorum_v1_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +1009,7 @@ type ExchangeBindingsResponse_Grant struct {
 
 func (x *ExchangeBindingsResponse_Grant) Reset() {
 	*x = ExchangeBindingsResponse_Grant{}
-	mi := &file_quorum_v1_node_proto_msgTypes[11]
+	mi := &file_quorum_v1_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -859,7 +1021,7 @@ func (x *ExchangeBindingsResponse_Grant) String() string {
 func (*ExchangeBindingsResponse_Grant) ProtoMessage() {}
 
 func (x *ExchangeBindingsResponse_Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[11]
+	mi := &file_quorum_v1_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -909,7 +1071,7 @@ type DescribeVoterMarginResponse_Reach struct {
 
 func (x *DescribeVoterMarginResponse_Reach) Reset() {
 	*x = DescribeVoterMarginResponse_Reach{}
-	mi := &file_quorum_v1_node_proto_msgTypes[12]
+	mi := &file_quorum_v1_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -921,7 +1083,7 @@ func (x *DescribeVoterMarginResponse_Reach) String() string {
 func (*DescribeVoterMarginResponse_Reach) ProtoMessage() {}
 
 func (x *DescribeVoterMarginResponse_Reach) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[12]
+	mi := &file_quorum_v1_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1134,7 @@ type DescribeVoterMarginResponse_Node struct {
 
 func (x *DescribeVoterMarginResponse_Node) Reset() {
 	*x = DescribeVoterMarginResponse_Node{}
-	mi := &file_quorum_v1_node_proto_msgTypes[13]
+	mi := &file_quorum_v1_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -984,7 +1146,7 @@ func (x *DescribeVoterMarginResponse_Node) String() string {
 func (*DescribeVoterMarginResponse_Node) ProtoMessage() {}
 
 func (x *DescribeVoterMarginResponse_Node) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[13]
+	mi := &file_quorum_v1_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1044,7 +1206,7 @@ type ReportPlansRequest_Alive struct {
 
 func (x *ReportPlansRequest_Alive) Reset() {
 	*x = ReportPlansRequest_Alive{}
-	mi := &file_quorum_v1_node_proto_msgTypes[14]
+	mi := &file_quorum_v1_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1056,7 +1218,7 @@ func (x *ReportPlansRequest_Alive) String() string {
 func (*ReportPlansRequest_Alive) ProtoMessage() {}
 
 func (x *ReportPlansRequest_Alive) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[14]
+	mi := &file_quorum_v1_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1083,7 +1245,7 @@ type ReportPlansRequest_Plans struct {
 
 func (x *ReportPlansRequest_Plans) Reset() {
 	*x = ReportPlansRequest_Plans{}
-	mi := &file_quorum_v1_node_proto_msgTypes[15]
+	mi := &file_quorum_v1_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1095,7 +1257,7 @@ func (x *ReportPlansRequest_Plans) String() string {
 func (*ReportPlansRequest_Plans) ProtoMessage() {}
 
 func (x *ReportPlansRequest_Plans) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[15]
+	mi := &file_quorum_v1_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1295,7 @@ type ReportPlansRequest_Plan struct {
 
 func (x *ReportPlansRequest_Plan) Reset() {
 	*x = ReportPlansRequest_Plan{}
-	mi := &file_quorum_v1_node_proto_msgTypes[16]
+	mi := &file_quorum_v1_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1145,7 +1307,7 @@ func (x *ReportPlansRequest_Plan) String() string {
 func (*ReportPlansRequest_Plan) ProtoMessage() {}
 
 func (x *ReportPlansRequest_Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_node_proto_msgTypes[16]
+	mi := &file_quorum_v1_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1180,6 +1342,171 @@ func (x *ReportPlansRequest_Plan) GetPlanVersion() int64 {
 		return x.PlanVersion
 	}
 	return 0
+}
+
+// One unary call.
+type ForwardRequest_Call struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The sender's number for the call, which the answer repeats.
+	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// What is called. A method that the receiver does not know gets UNIMPLEMENTED.
+	Method ForwardRequest_Method `protobuf:"varint,2,opt,name=method,proto3,enum=quorum.v1.ForwardRequest_Method" json:"method,omitempty"`
+	// The value of the header `quorum-principal`, and trusted only where that is. Empty for the
+	// node's own call.
+	Principal string `protobuf:"bytes,3,opt,name=principal,proto3" json:"principal,omitempty"`
+	// The time until the call's deadline, in microseconds. At most an hour counts.
+	TimeoutUs uint64 `protobuf:"varint,4,opt,name=timeout_us,json=timeoutUs,proto3" json:"timeout_us,omitempty"`
+	// The method's request, at most 16 KiB.
+	Request       []byte `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForwardRequest_Call) Reset() {
+	*x = ForwardRequest_Call{}
+	mi := &file_quorum_v1_node_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForwardRequest_Call) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForwardRequest_Call) ProtoMessage() {}
+
+func (x *ForwardRequest_Call) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_node_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForwardRequest_Call.ProtoReflect.Descriptor instead.
+func (*ForwardRequest_Call) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{7, 0}
+}
+
+func (x *ForwardRequest_Call) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *ForwardRequest_Call) GetMethod() ForwardRequest_Method {
+	if x != nil {
+		return x.Method
+	}
+	return ForwardRequest_METHOD_UNSPECIFIED
+}
+
+func (x *ForwardRequest_Call) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *ForwardRequest_Call) GetTimeoutUs() uint64 {
+	if x != nil {
+		return x.TimeoutUs
+	}
+	return 0
+}
+
+func (x *ForwardRequest_Call) GetRequest() []byte {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+// The end of one call.
+type ForwardResponse_Answer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The `id` of the call.
+	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Its gRPC status code.
+	Code int32 `protobuf:"varint,2,opt,name=code,proto3" json:"code,omitempty"`
+	// The message of its status.
+	Message []byte `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	// The details of its status, as an encoded google.rpc.Status.
+	Details []byte `protobuf:"bytes,4,opt,name=details,proto3" json:"details,omitempty"`
+	// With OK: the method's response.
+	Response      []byte `protobuf:"bytes,5,opt,name=response,proto3" json:"response,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForwardResponse_Answer) Reset() {
+	*x = ForwardResponse_Answer{}
+	mi := &file_quorum_v1_node_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForwardResponse_Answer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForwardResponse_Answer) ProtoMessage() {}
+
+func (x *ForwardResponse_Answer) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_node_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForwardResponse_Answer.ProtoReflect.Descriptor instead.
+func (*ForwardResponse_Answer) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_node_proto_rawDescGZIP(), []int{8, 0}
+}
+
+func (x *ForwardResponse_Answer) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *ForwardResponse_Answer) GetCode() int32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *ForwardResponse_Answer) GetMessage() []byte {
+	if x != nil {
+		return x.Message
+	}
+	return nil
+}
+
+func (x *ForwardResponse_Answer) GetDetails() []byte {
+	if x != nil {
+		return x.Details
+	}
+	return nil
+}
+
+func (x *ForwardResponse_Answer) GetResponse() []byte {
+	if x != nil {
+		return x.Response
+	}
+	return nil
 }
 
 var File_quorum_v1_node_proto protoreflect.FileDescriptor
@@ -1271,11 +1598,37 @@ const file_quorum_v1_node_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\rR\x05index\x12!\n" +
 	"\fplan_version\x18\x03 \x01(\x03R\vplanVersionB\t\n" +
 	"\asubjectJ\x04\b\x04\x10\x05J\x04\b\x05\x10\x06R\bfinishedR\vwanted_lead\"\x15\n" +
-	"\x13ReportPlansResponse2\x9e\x02\n" +
+	"\x13ReportPlansResponse\"\xe7\x02\n" +
+	"\x0eForwardRequest\x124\n" +
+	"\x05calls\x18\x01 \x03(\v2\x1e.quorum.v1.ForwardRequest.CallR\x05calls\x1a\xa7\x01\n" +
+	"\x04Call\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x128\n" +
+	"\x06method\x18\x02 \x01(\x0e2 .quorum.v1.ForwardRequest.MethodR\x06method\x12\x1c\n" +
+	"\tprincipal\x18\x03 \x01(\tR\tprincipal\x12\x1d\n" +
+	"\n" +
+	"timeout_us\x18\x04 \x01(\x04R\ttimeoutUs\x12\x18\n" +
+	"\arequest\x18\x05 \x01(\fR\arequest\"u\n" +
+	"\x06Method\x12\x16\n" +
+	"\x12METHOD_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rMETHOD_COMMIT\x10\x01\x12\x0e\n" +
+	"\n" +
+	"METHOD_TXN\x10\x02\x12\x17\n" +
+	"\x13METHOD_APPEND_BATCH\x10\x03\x12\x17\n" +
+	"\x13METHOD_LIST_OFFSETS\x10\x04\"\xe8\x01\n" +
+	"\x0fForwardResponse\x12;\n" +
+	"\aanswers\x18\x01 \x03(\v2!.quorum.v1.ForwardResponse.AnswerR\aanswers\x12\x1a\n" +
+	"\bstopping\x18\x02 \x01(\bR\bstopping\x1a|\n" +
+	"\x06Answer\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
+	"\x04code\x18\x02 \x01(\x05R\x04code\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\fR\amessage\x12\x18\n" +
+	"\adetails\x18\x04 \x01(\fR\adetails\x12\x1a\n" +
+	"\bresponse\x18\x05 \x01(\fR\bresponse2\xe4\x02\n" +
 	"\vNodeService\x12[\n" +
 	"\x10ExchangeBindings\x12\".quorum.v1.ExchangeBindingsRequest\x1a#.quorum.v1.ExchangeBindingsResponse\x12d\n" +
 	"\x13DescribeVoterMargin\x12%.quorum.v1.DescribeVoterMarginRequest\x1a&.quorum.v1.DescribeVoterMarginResponse\x12L\n" +
-	"\vReportPlans\x12\x1d.quorum.v1.ReportPlansRequest\x1a\x1e.quorum.v1.ReportPlansResponseB{\n" +
+	"\vReportPlans\x12\x1d.quorum.v1.ReportPlansRequest\x1a\x1e.quorum.v1.ReportPlansResponse\x12D\n" +
+	"\aForward\x12\x19.quorum.v1.ForwardRequest\x1a\x1a.quorum.v1.ForwardResponse(\x010\x01B{\n" +
 	"\fio.quorum.v1B\tNodeProtoP\x01Z9github.com/quorum-log/quorum/client/go/quorum/v1;quorumv1\xaa\x02\tQuorum.V1\xca\x02\tQuorum\\V1\xea\x02\n" +
 	"Quorum::V1b\x06proto3"
 
@@ -1291,58 +1644,69 @@ func file_quorum_v1_node_proto_rawDescGZIP() []byte {
 	return file_quorum_v1_node_proto_rawDescData
 }
 
-var file_quorum_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_quorum_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_quorum_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_quorum_v1_node_proto_goTypes = []any{
-	(*BoundProducer)(nil),                      // 0: quorum.v1.BoundProducer
-	(*ExchangeBindingsRequest)(nil),            // 1: quorum.v1.ExchangeBindingsRequest
-	(*ExchangeBindingsResponse)(nil),           // 2: quorum.v1.ExchangeBindingsResponse
-	(*DescribeVoterMarginRequest)(nil),         // 3: quorum.v1.DescribeVoterMarginRequest
-	(*DescribeVoterMarginResponse)(nil),        // 4: quorum.v1.DescribeVoterMarginResponse
-	(*ReportPlansRequest)(nil),                 // 5: quorum.v1.ReportPlansRequest
-	(*ReportPlansResponse)(nil),                // 6: quorum.v1.ReportPlansResponse
-	(*ExchangeBindingsRequest_Topic)(nil),      // 7: quorum.v1.ExchangeBindingsRequest.Topic
-	(*ExchangeBindingsRequest_Partition)(nil),  // 8: quorum.v1.ExchangeBindingsRequest.Partition
-	(*ExchangeBindingsResponse_Topic)(nil),     // 9: quorum.v1.ExchangeBindingsResponse.Topic
-	(*ExchangeBindingsResponse_Partition)(nil), // 10: quorum.v1.ExchangeBindingsResponse.Partition
-	(*ExchangeBindingsResponse_Grant)(nil),     // 11: quorum.v1.ExchangeBindingsResponse.Grant
-	(*DescribeVoterMarginResponse_Reach)(nil),  // 12: quorum.v1.DescribeVoterMarginResponse.Reach
-	(*DescribeVoterMarginResponse_Node)(nil),   // 13: quorum.v1.DescribeVoterMarginResponse.Node
-	(*ReportPlansRequest_Alive)(nil),           // 14: quorum.v1.ReportPlansRequest.Alive
-	(*ReportPlansRequest_Plans)(nil),           // 15: quorum.v1.ReportPlansRequest.Plans
-	(*ReportPlansRequest_Plan)(nil),            // 16: quorum.v1.ReportPlansRequest.Plan
-	(*durationpb.Duration)(nil),                // 17: google.protobuf.Duration
-	(*status.Status)(nil),                      // 18: google.rpc.Status
-	(Soundness)(0),                             // 19: quorum.v1.Soundness
+	(ForwardRequest_Method)(0),                 // 0: quorum.v1.ForwardRequest.Method
+	(*BoundProducer)(nil),                      // 1: quorum.v1.BoundProducer
+	(*ExchangeBindingsRequest)(nil),            // 2: quorum.v1.ExchangeBindingsRequest
+	(*ExchangeBindingsResponse)(nil),           // 3: quorum.v1.ExchangeBindingsResponse
+	(*DescribeVoterMarginRequest)(nil),         // 4: quorum.v1.DescribeVoterMarginRequest
+	(*DescribeVoterMarginResponse)(nil),        // 5: quorum.v1.DescribeVoterMarginResponse
+	(*ReportPlansRequest)(nil),                 // 6: quorum.v1.ReportPlansRequest
+	(*ReportPlansResponse)(nil),                // 7: quorum.v1.ReportPlansResponse
+	(*ForwardRequest)(nil),                     // 8: quorum.v1.ForwardRequest
+	(*ForwardResponse)(nil),                    // 9: quorum.v1.ForwardResponse
+	(*ExchangeBindingsRequest_Topic)(nil),      // 10: quorum.v1.ExchangeBindingsRequest.Topic
+	(*ExchangeBindingsRequest_Partition)(nil),  // 11: quorum.v1.ExchangeBindingsRequest.Partition
+	(*ExchangeBindingsResponse_Topic)(nil),     // 12: quorum.v1.ExchangeBindingsResponse.Topic
+	(*ExchangeBindingsResponse_Partition)(nil), // 13: quorum.v1.ExchangeBindingsResponse.Partition
+	(*ExchangeBindingsResponse_Grant)(nil),     // 14: quorum.v1.ExchangeBindingsResponse.Grant
+	(*DescribeVoterMarginResponse_Reach)(nil),  // 15: quorum.v1.DescribeVoterMarginResponse.Reach
+	(*DescribeVoterMarginResponse_Node)(nil),   // 16: quorum.v1.DescribeVoterMarginResponse.Node
+	(*ReportPlansRequest_Alive)(nil),           // 17: quorum.v1.ReportPlansRequest.Alive
+	(*ReportPlansRequest_Plans)(nil),           // 18: quorum.v1.ReportPlansRequest.Plans
+	(*ReportPlansRequest_Plan)(nil),            // 19: quorum.v1.ReportPlansRequest.Plan
+	(*ForwardRequest_Call)(nil),                // 20: quorum.v1.ForwardRequest.Call
+	(*ForwardResponse_Answer)(nil),             // 21: quorum.v1.ForwardResponse.Answer
+	(*durationpb.Duration)(nil),                // 22: google.protobuf.Duration
+	(*status.Status)(nil),                      // 23: google.rpc.Status
+	(Soundness)(0),                             // 24: quorum.v1.Soundness
 }
 var file_quorum_v1_node_proto_depIdxs = []int32{
-	17, // 0: quorum.v1.ExchangeBindingsRequest.timeout:type_name -> google.protobuf.Duration
-	7,  // 1: quorum.v1.ExchangeBindingsRequest.topics:type_name -> quorum.v1.ExchangeBindingsRequest.Topic
-	9,  // 2: quorum.v1.ExchangeBindingsResponse.topics:type_name -> quorum.v1.ExchangeBindingsResponse.Topic
-	13, // 3: quorum.v1.DescribeVoterMarginResponse.nodes:type_name -> quorum.v1.DescribeVoterMarginResponse.Node
-	12, // 4: quorum.v1.DescribeVoterMarginResponse.reaches:type_name -> quorum.v1.DescribeVoterMarginResponse.Reach
-	14, // 5: quorum.v1.ReportPlansRequest.alive:type_name -> quorum.v1.ReportPlansRequest.Alive
-	15, // 6: quorum.v1.ReportPlansRequest.plans_finished:type_name -> quorum.v1.ReportPlansRequest.Plans
-	16, // 7: quorum.v1.ReportPlansRequest.stranded:type_name -> quorum.v1.ReportPlansRequest.Plan
-	16, // 8: quorum.v1.ReportPlansRequest.lead:type_name -> quorum.v1.ReportPlansRequest.Plan
-	8,  // 9: quorum.v1.ExchangeBindingsRequest.Topic.partitions:type_name -> quorum.v1.ExchangeBindingsRequest.Partition
-	0,  // 10: quorum.v1.ExchangeBindingsRequest.Partition.replaces:type_name -> quorum.v1.BoundProducer
-	10, // 11: quorum.v1.ExchangeBindingsResponse.Topic.partitions:type_name -> quorum.v1.ExchangeBindingsResponse.Partition
-	18, // 12: quorum.v1.ExchangeBindingsResponse.Partition.error:type_name -> google.rpc.Status
-	0,  // 13: quorum.v1.ExchangeBindingsResponse.Partition.holder:type_name -> quorum.v1.BoundProducer
-	11, // 14: quorum.v1.ExchangeBindingsResponse.Partition.grant:type_name -> quorum.v1.ExchangeBindingsResponse.Grant
-	19, // 15: quorum.v1.DescribeVoterMarginResponse.Node.weakness:type_name -> quorum.v1.Soundness
-	16, // 16: quorum.v1.ReportPlansRequest.Plans.plans:type_name -> quorum.v1.ReportPlansRequest.Plan
-	1,  // 17: quorum.v1.NodeService.ExchangeBindings:input_type -> quorum.v1.ExchangeBindingsRequest
-	3,  // 18: quorum.v1.NodeService.DescribeVoterMargin:input_type -> quorum.v1.DescribeVoterMarginRequest
-	5,  // 19: quorum.v1.NodeService.ReportPlans:input_type -> quorum.v1.ReportPlansRequest
-	2,  // 20: quorum.v1.NodeService.ExchangeBindings:output_type -> quorum.v1.ExchangeBindingsResponse
-	4,  // 21: quorum.v1.NodeService.DescribeVoterMargin:output_type -> quorum.v1.DescribeVoterMarginResponse
-	6,  // 22: quorum.v1.NodeService.ReportPlans:output_type -> quorum.v1.ReportPlansResponse
-	20, // [20:23] is the sub-list for method output_type
-	17, // [17:20] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	22, // 0: quorum.v1.ExchangeBindingsRequest.timeout:type_name -> google.protobuf.Duration
+	10, // 1: quorum.v1.ExchangeBindingsRequest.topics:type_name -> quorum.v1.ExchangeBindingsRequest.Topic
+	12, // 2: quorum.v1.ExchangeBindingsResponse.topics:type_name -> quorum.v1.ExchangeBindingsResponse.Topic
+	16, // 3: quorum.v1.DescribeVoterMarginResponse.nodes:type_name -> quorum.v1.DescribeVoterMarginResponse.Node
+	15, // 4: quorum.v1.DescribeVoterMarginResponse.reaches:type_name -> quorum.v1.DescribeVoterMarginResponse.Reach
+	17, // 5: quorum.v1.ReportPlansRequest.alive:type_name -> quorum.v1.ReportPlansRequest.Alive
+	18, // 6: quorum.v1.ReportPlansRequest.plans_finished:type_name -> quorum.v1.ReportPlansRequest.Plans
+	19, // 7: quorum.v1.ReportPlansRequest.stranded:type_name -> quorum.v1.ReportPlansRequest.Plan
+	19, // 8: quorum.v1.ReportPlansRequest.lead:type_name -> quorum.v1.ReportPlansRequest.Plan
+	20, // 9: quorum.v1.ForwardRequest.calls:type_name -> quorum.v1.ForwardRequest.Call
+	21, // 10: quorum.v1.ForwardResponse.answers:type_name -> quorum.v1.ForwardResponse.Answer
+	11, // 11: quorum.v1.ExchangeBindingsRequest.Topic.partitions:type_name -> quorum.v1.ExchangeBindingsRequest.Partition
+	1,  // 12: quorum.v1.ExchangeBindingsRequest.Partition.replaces:type_name -> quorum.v1.BoundProducer
+	13, // 13: quorum.v1.ExchangeBindingsResponse.Topic.partitions:type_name -> quorum.v1.ExchangeBindingsResponse.Partition
+	23, // 14: quorum.v1.ExchangeBindingsResponse.Partition.error:type_name -> google.rpc.Status
+	1,  // 15: quorum.v1.ExchangeBindingsResponse.Partition.holder:type_name -> quorum.v1.BoundProducer
+	14, // 16: quorum.v1.ExchangeBindingsResponse.Partition.grant:type_name -> quorum.v1.ExchangeBindingsResponse.Grant
+	24, // 17: quorum.v1.DescribeVoterMarginResponse.Node.weakness:type_name -> quorum.v1.Soundness
+	19, // 18: quorum.v1.ReportPlansRequest.Plans.plans:type_name -> quorum.v1.ReportPlansRequest.Plan
+	0,  // 19: quorum.v1.ForwardRequest.Call.method:type_name -> quorum.v1.ForwardRequest.Method
+	2,  // 20: quorum.v1.NodeService.ExchangeBindings:input_type -> quorum.v1.ExchangeBindingsRequest
+	4,  // 21: quorum.v1.NodeService.DescribeVoterMargin:input_type -> quorum.v1.DescribeVoterMarginRequest
+	6,  // 22: quorum.v1.NodeService.ReportPlans:input_type -> quorum.v1.ReportPlansRequest
+	8,  // 23: quorum.v1.NodeService.Forward:input_type -> quorum.v1.ForwardRequest
+	3,  // 24: quorum.v1.NodeService.ExchangeBindings:output_type -> quorum.v1.ExchangeBindingsResponse
+	5,  // 25: quorum.v1.NodeService.DescribeVoterMargin:output_type -> quorum.v1.DescribeVoterMarginResponse
+	7,  // 26: quorum.v1.NodeService.ReportPlans:output_type -> quorum.v1.ReportPlansResponse
+	9,  // 27: quorum.v1.NodeService.Forward:output_type -> quorum.v1.ForwardResponse
+	24, // [24:28] is the sub-list for method output_type
+	20, // [20:24] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_node_proto_init() }
@@ -1359,21 +1723,22 @@ func file_quorum_v1_node_proto_init() {
 		(*ReportPlansRequest_Stranded)(nil),
 		(*ReportPlansRequest_Lead)(nil),
 	}
-	file_quorum_v1_node_proto_msgTypes[8].OneofWrappers = []any{}
 	file_quorum_v1_node_proto_msgTypes[10].OneofWrappers = []any{}
 	file_quorum_v1_node_proto_msgTypes[12].OneofWrappers = []any{}
+	file_quorum_v1_node_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_node_proto_rawDesc), len(file_quorum_v1_node_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   17,
+			NumEnums:      1,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_quorum_v1_node_proto_goTypes,
 		DependencyIndexes: file_quorum_v1_node_proto_depIdxs,
+		EnumInfos:         file_quorum_v1_node_proto_enumTypes,
 		MessageInfos:      file_quorum_v1_node_proto_msgTypes,
 	}.Build()
 	File_quorum_v1_node_proto = out.File

@@ -25,13 +25,14 @@ const (
 	NodeService_ExchangeBindings_FullMethodName    = "/quorum.v1.NodeService/ExchangeBindings"
 	NodeService_DescribeVoterMargin_FullMethodName = "/quorum.v1.NodeService/DescribeVoterMargin"
 	NodeService_ReportPlans_FullMethodName         = "/quorum.v1.NodeService/ReportPlans"
+	NodeService_Forward_FullMethodName             = "/quorum.v1.NodeService/Forward"
 )
 
 // NodeServiceClient is the client API for NodeService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Only ExchangeBindings waits. The other calls answer from what the node knows already.
+// Only ExchangeBindings and Forward wait. The other calls answer from what the node knows already.
 type NodeServiceClient interface {
 	// Makes the grants of Lead in partitions that the node leads, and says who is bound there. The
 	// coordinator of a group calls it. The call is never forwarded.
@@ -49,6 +50,13 @@ type NodeServiceClient interface {
 	//
 	// Internal: only nodes call this.
 	ReportPlans(ctx context.Context, in *ReportPlansRequest, opts ...grpc.CallOption) (*ReportPlansResponse, error)
+	// Carries small calls that a node forwards, many in one message, because gRPC's work for a call
+	// exceeds that of a Put. Each call gets the checks and limits of a call of its own. Answers come
+	// in any order. A call that is unanswered when the stream ends has an unknown outcome. Nodes
+	// open this stream from format level 8 on.
+	//
+	// Internal: only nodes call this.
+	Forward(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ForwardRequest, ForwardResponse], error)
 }
 
 type nodeServiceClient struct {
@@ -89,11 +97,24 @@ func (c *nodeServiceClient) ReportPlans(ctx context.Context, in *ReportPlansRequ
 	return out, nil
 }
 
+func (c *nodeServiceClient) Forward(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ForwardRequest, ForwardResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &NodeService_ServiceDesc.Streams[0], NodeService_Forward_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ForwardRequest, ForwardResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type NodeService_ForwardClient = grpc.BidiStreamingClient[ForwardRequest, ForwardResponse]
+
 // NodeServiceServer is the server API for NodeService service.
 // All implementations must embed UnimplementedNodeServiceServer
 // for forward compatibility.
 //
-// Only ExchangeBindings waits. The other calls answer from what the node knows already.
+// Only ExchangeBindings and Forward wait. The other calls answer from what the node knows already.
 type NodeServiceServer interface {
 	// Makes the grants of Lead in partitions that the node leads, and says who is bound there. The
 	// coordinator of a group calls it. The call is never forwarded.
@@ -111,6 +132,13 @@ type NodeServiceServer interface {
 	//
 	// Internal: only nodes call this.
 	ReportPlans(context.Context, *ReportPlansRequest) (*ReportPlansResponse, error)
+	// Carries small calls that a node forwards, many in one message, because gRPC's work for a call
+	// exceeds that of a Put. Each call gets the checks and limits of a call of its own. Answers come
+	// in any order. A call that is unanswered when the stream ends has an unknown outcome. Nodes
+	// open this stream from format level 8 on.
+	//
+	// Internal: only nodes call this.
+	Forward(grpc.BidiStreamingServer[ForwardRequest, ForwardResponse]) error
 	mustEmbedUnimplementedNodeServiceServer()
 }
 
@@ -129,6 +157,9 @@ func (UnimplementedNodeServiceServer) DescribeVoterMargin(context.Context, *Desc
 }
 func (UnimplementedNodeServiceServer) ReportPlans(context.Context, *ReportPlansRequest) (*ReportPlansResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportPlans not implemented")
+}
+func (UnimplementedNodeServiceServer) Forward(grpc.BidiStreamingServer[ForwardRequest, ForwardResponse]) error {
+	return status.Error(codes.Unimplemented, "method Forward not implemented")
 }
 func (UnimplementedNodeServiceServer) mustEmbedUnimplementedNodeServiceServer() {}
 func (UnimplementedNodeServiceServer) testEmbeddedByValue()                     {}
@@ -205,6 +236,13 @@ func _NodeService_ReportPlans_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _NodeService_Forward_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(NodeServiceServer).Forward(&grpc.GenericServerStream[ForwardRequest, ForwardResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type NodeService_ForwardServer = grpc.BidiStreamingServer[ForwardRequest, ForwardResponse]
+
 // NodeService_ServiceDesc is the grpc.ServiceDesc for NodeService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -225,6 +263,13 @@ var NodeService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _NodeService_ReportPlans_Handler,
 		},
 	},
-	Streams:  []grpc.StreamDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "Forward",
+			Handler:       _NodeService_Forward_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+	},
 	Metadata: "quorum/v1/node.proto",
 }

@@ -331,20 +331,31 @@ class TopicKeyUsage(_message.Message):
     LIMIT_KIND_PARTITION_LEASES: TopicKeyUsage.LimitKind
     LIMIT_KIND_NODE_LEASES: TopicKeyUsage.LimitKind
     class Partition(_message.Message):
-        __slots__ = ("partition", "key_count", "size_bytes", "lease_count", "too_large", "leading")
+        __slots__ = ("partition", "key_count", "size_bytes", "lease_count", "too_large", "leading", "largest_tenants")
         PARTITION_FIELD_NUMBER: _ClassVar[int]
         KEY_COUNT_FIELD_NUMBER: _ClassVar[int]
         SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
         LEASE_COUNT_FIELD_NUMBER: _ClassVar[int]
         TOO_LARGE_FIELD_NUMBER: _ClassVar[int]
         LEADING_FIELD_NUMBER: _ClassVar[int]
+        LARGEST_TENANTS_FIELD_NUMBER: _ClassVar[int]
         partition: int
         key_count: int
         size_bytes: int
         lease_count: int
         too_large: bool
         leading: bool
-        def __init__(self, partition: _Optional[int] = ..., key_count: _Optional[int] = ..., size_bytes: _Optional[int] = ..., lease_count: _Optional[int] = ..., too_large: _Optional[bool] = ..., leading: _Optional[bool] = ...) -> None: ...
+        largest_tenants: _containers.RepeatedCompositeFieldContainer[TopicKeyUsage.Tenant]
+        def __init__(self, partition: _Optional[int] = ..., key_count: _Optional[int] = ..., size_bytes: _Optional[int] = ..., lease_count: _Optional[int] = ..., too_large: _Optional[bool] = ..., leading: _Optional[bool] = ..., largest_tenants: _Optional[_Iterable[_Union[TopicKeyUsage.Tenant, _Mapping]]] = ...) -> None: ...
+    class Tenant(_message.Message):
+        __slots__ = ("name", "key_count", "size_bytes")
+        NAME_FIELD_NUMBER: _ClassVar[int]
+        KEY_COUNT_FIELD_NUMBER: _ClassVar[int]
+        SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
+        name: bytes
+        key_count: int
+        size_bytes: int
+        def __init__(self, name: _Optional[bytes] = ..., key_count: _Optional[int] = ..., size_bytes: _Optional[int] = ...) -> None: ...
     class Limit(_message.Message):
         __slots__ = ("kind", "used_bytes", "limit_bytes", "partition")
         KIND_FIELD_NUMBER: _ClassVar[int]

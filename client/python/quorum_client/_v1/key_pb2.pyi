@@ -175,20 +175,29 @@ class DeleteResponse(_message.Message):
 class TxnRequest(_message.Message):
     __slots__ = ("topic", "conditions", "puts", "deletes", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "binary", "turn")
     class Condition(_message.Message):
-        __slots__ = ("key", "binary_key", "if_version", "if_value", "if_binary_value", "if_absent")
+        __slots__ = ("key", "binary_key", "if_version", "if_value", "if_binary_value", "if_absent", "if_owner")
         KEY_FIELD_NUMBER: _ClassVar[int]
         BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
         IF_VERSION_FIELD_NUMBER: _ClassVar[int]
         IF_VALUE_FIELD_NUMBER: _ClassVar[int]
         IF_BINARY_VALUE_FIELD_NUMBER: _ClassVar[int]
         IF_ABSENT_FIELD_NUMBER: _ClassVar[int]
+        IF_OWNER_FIELD_NUMBER: _ClassVar[int]
         key: str
         binary_key: bytes
         if_version: str
         if_value: str
         if_binary_value: bytes
         if_absent: bool
-        def __init__(self, key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., if_version: _Optional[str] = ..., if_value: _Optional[str] = ..., if_binary_value: _Optional[bytes] = ..., if_absent: _Optional[bool] = ...) -> None: ...
+        if_owner: TxnRequest.Owner
+        def __init__(self, key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., if_version: _Optional[str] = ..., if_value: _Optional[str] = ..., if_binary_value: _Optional[bytes] = ..., if_absent: _Optional[bool] = ..., if_owner: _Optional[_Union[TxnRequest.Owner, _Mapping]] = ...) -> None: ...
+    class Owner(_message.Message):
+        __slots__ = ("producer_id", "producer_epoch")
+        PRODUCER_ID_FIELD_NUMBER: _ClassVar[int]
+        PRODUCER_EPOCH_FIELD_NUMBER: _ClassVar[int]
+        producer_id: int
+        producer_epoch: int
+        def __init__(self, producer_id: _Optional[int] = ..., producer_epoch: _Optional[int] = ...) -> None: ...
     class Put(_message.Message):
         __slots__ = ("key", "binary_key", "value", "binary_value", "ttl")
         KEY_FIELD_NUMBER: _ClassVar[int]

@@ -123,6 +123,7 @@ std::optional<CallError> Txn::CheckConditions() const {
     };
     if (const char* fault = FindKeyFault(condition)) return refuse("key", fault);
     switch (condition.condition_case()) {
+      case Condition::kIfOwner:
       case Condition::CONDITION_NOT_SET:
         return refuse("condition", "one of if_version, if_value and if_absent is required");
       case Condition::kIfVersion:

@@ -2384,8 +2384,11 @@ type TopicSettings struct {
 	HashesFirstComponent bool `protobuf:"varint,11,opt,name=hashes_first_component,json=hashesFirstComponent,proto3" json:"hashes_first_component,omitempty"`
 	// `deletion.protection=true`. Needs format level 7.
 	DeletionProtection bool `protobuf:"varint,12,opt,name=deletion_protection,json=deletionProtection,proto3" json:"deletion_protection,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// `tenant.bytes`, at least 1. Absent means no limit. Needs `hashes_first_component` and format
+	// level 8.
+	TenantBytes   *uint64 `protobuf:"varint,13,opt,name=tenant_bytes,json=tenantBytes,proto3,oneof" json:"tenant_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TopicSettings) Reset() {
@@ -2500,6 +2503,13 @@ func (x *TopicSettings) GetDeletionProtection() bool {
 		return x.DeletionProtection
 	}
 	return false
+}
+
+func (x *TopicSettings) GetTenantBytes() uint64 {
+	if x != nil && x.TenantBytes != nil {
+		return *x.TenantBytes
+	}
+	return 0
 }
 
 // A partition that exists. This record names the replicas that the partition should have. The
@@ -3529,7 +3539,7 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\bsettings\x18\x05 \x01(\v2 .quorum.storage.v1.TopicSettingsR\bsettings\x12/\n" +
 	"\x11replaces_topic_id\x18\x06 \x01(\x04H\x00R\x0freplacesTopicId\x88\x01\x01\x12#\n" +
 	"\rbackup_digest\x18\a \x01(\fR\fbackupDigestB\x14\n" +
-	"\x12_replaces_topic_id\"\xb2\x06\n" +
+	"\x12_replaces_topic_id\"\xeb\x06\n" +
 	"\rTopicSettings\x12?\n" +
 	"\x06policy\x18\x01 \x01(\x0e2'.quorum.storage.v1.TopicSettings.PolicyR\x06policy\x12&\n" +
 	"\fretention_ms\x18\x02 \x01(\x03H\x00R\vretentionMs\x88\x01\x01\x12,\n" +
@@ -3546,7 +3556,8 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\rhistory_bytes\x18\n" +
 	" \x01(\x04H\x03R\fhistoryBytes\x88\x01\x01\x124\n" +
 	"\x16hashes_first_component\x18\v \x01(\bR\x14hashesFirstComponent\x12/\n" +
-	"\x13deletion_protection\x18\f \x01(\bR\x12deletionProtection\x1a\\\n" +
+	"\x13deletion_protection\x18\f \x01(\bR\x12deletionProtection\x12&\n" +
+	"\ftenant_bytes\x18\r \x01(\x04H\x04R\vtenantBytes\x88\x01\x01\x1a\\\n" +
 	"\x04Lead\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x01 \x01(\rR\ttimeoutMs\x12\x19\n" +
@@ -3560,7 +3571,8 @@ const file_quorum_storage_v1_storage_proto_rawDesc = "" +
 	"\r_retention_msB\x12\n" +
 	"\x10_retention_bytesB\x14\n" +
 	"\x12_compaction_lag_msB\x10\n" +
-	"\x0e_history_bytes\"\x84\x06\n" +
+	"\x0e_history_bytesB\x0f\n" +
+	"\r_tenant_bytes\"\x84\x06\n" +
 	"\x0fPartitionRecord\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\x04R\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\rR\x05index\x125\n" +
