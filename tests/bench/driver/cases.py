@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 
+import followers
 import goodput
 import groups
 import streams
@@ -14,7 +15,7 @@ CASES = {"far": FAR_CASES, "keys": KEY_CASES + FAULT_CASES,
          "outages": ("silence", "short-silence", "open-puts", "troubles"),
          "goodput": tuple(goodput.CASES), "producers": PRODUCER_CASES,
          "streams": tuple(streams.CASES), "groups": tuple(groups.CASES),
-         "tenants": ("control-plane",),
+         "tenants": ("control-plane",), "followers": tuple(followers.CASES),
          "consumers": ("takeover", "silent-node", "backlog", "stuck"),
          "locks": ("turns", "far-turns", "order", "frozen-waiter", "waiters"),
          "history": ("history-calls", "history-idle", "history-watcher", "undo"),

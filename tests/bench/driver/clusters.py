@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Self
 
-from processes import Failure, Process, Run, Usage
+from processes import Failure, Process, Run, Usage, on_cores
 
 NODES = (1, 2, 3)
 PORTS = 60
@@ -63,6 +63,8 @@ class Cluster:
     ready_page = ""
     # No step of a run is silent for more seconds.
     silence_max = 1800.0
+    # The only cores that the nodes may use, if there are any.
+    cores: Sequence[int] = ()
 
     def __init__(self, name: str, place: Place) -> None:
         self.name = name
@@ -101,7 +103,8 @@ class Cluster:
     def start(self, node: int) -> None:
         if node in self.nodes:
             self.nodes[node].kill()
-        self.nodes[node] = self.spawn(f"{self.name}{node}", self.command(node))
+        self.nodes[node] = self.spawn(f"{self.name}{node}",
+                                      on_cores(self.cores, self.command(node)))
 
     def address(self, offset: int) -> str:
         return f"127.0.0.1:{self.place.base_port + offset}"

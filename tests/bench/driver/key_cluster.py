@@ -70,8 +70,9 @@ class Case:
     def __init__(self, session: Session, run: str, name: str) -> None:
         self.session, self._run, self._name = session, run, name
         self.sides = session.sides if "quorum" in session.options.systems else []
-        # Further flags of quorumd for all clusters of the case.
+        # Further flags of quorumd for all clusters of the case, and the cores of their nodes.
         self.flags: Sequence[str] = ()
+        self.cores: Sequence[int] = ()
         self.systems = [side.name for side in self.sides] + ["etcd"] * ("etcd" in session.peers)
 
     def row(self, system: str) -> str:
@@ -82,7 +83,8 @@ class Case:
                           f": {kind}")
 
     @contextlib.contextmanager
-    def started(self, system: str, *flags: str, port_shift: int = 0) -> Iterator[KeyCluster]:
+    def started(self, system: str, *flags: str, port_shift: int = 0,
+                quorum: type[Quorum] = Quorum) -> Iterator[KeyCluster]:
         """The system is etcd, the name of a side, or `secure`. The flags are for quorumd."""
         session = self.session
         place = replace(session.place, base_port=session.place.base_port + port_shift)
@@ -94,7 +96,8 @@ class Case:
         elif system == "secure":
             cluster = SecureQuorum(side, place, session.options.quorumctl)
         else:
-            cluster = Quorum(side, place)
+            cluster = quorum(side, place)
+        cluster.cores = self.cores
         with cluster:
             yield KeyCluster(self, cluster)
 

@@ -17,6 +17,7 @@ import chart
 import consumers
 import disks
 import far
+import followers
 import goodput
 import groups
 import history
@@ -53,6 +54,7 @@ RUNS = {
     "disks": disks.disks, "outages": outages.outages, "history": history.history,
     "consumers": consumers.consumers, "locks": lock_turns.locks, "goodput": goodput.goodput,
     "streams": streams.streams, "groups": groups.groups, "tenants": tenants.tenants,
+    "followers": followers.followers,
 }
 # The other runs have clients of their own.
 GENERATOR_RUNS = {"writers", "load", "pair", "kills", "many", "instructions", "syncs", "relayed",
@@ -61,7 +63,8 @@ GENERATOR_RUNS = {"writers", "load", "pair", "kills", "many", "instructions", "s
 PEERS_OF = {"load": PEERS, "syncs": PEERS, "kills": PEERS, "lead": ("etcd",),
             "writers": PEERS, "far": ("etcd", "nats"),
             "keys": ("etcd",), "leases": ("etcd",), "outages": ("etcd",), "locks": ("etcd",),
-            "consumers": ("nats",), "streams": ("kafka",), "tenants": ("etcd",)}
+            "consumers": ("nats",), "streams": ("kafka",), "tenants": ("etcd",),
+            "followers": ("etcd",), "goodput": ("etcd",)}
 
 
 def _output(*command: object) -> str:

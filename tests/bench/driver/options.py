@@ -8,9 +8,9 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import page_rows
+from call_load import CALLS
 from cases import ALL_CASES, CASES, selected
 from clusters import OPEN_CALLS_MAX, Load
-from goodput import CALLS
 from processes import Run
 from producer_cases import LIBRARIES, RTT_MS
 from troubles import TROUBLES
@@ -18,7 +18,7 @@ from troubles import TROUBLES
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = tuple(page_rows.RUNS)
 OTHER_RUNS = ("load", "syncs", "instructions", "lead", "tables", "relayed", "overload", "replays",
-              "backups", "disks", "outages", "history", "groups")
+              "backups", "disks", "outages", "history", "groups", "followers")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # Each saved figure is the median of at least so many rounds.
 SAVED_ROUNDS_MIN = 3
@@ -138,7 +138,9 @@ def _add_runs(add: Callable[..., object]) -> None:
         help="parts of a run; by default all. "
              + "; ".join(f"{run}: {', '.join(own)}" for run, own in CASES.items()))
     add("--calls", type=_names(CALLS), default=",".join(CALLS), metavar="LIST",
-        help="those of goodput (default %(default)s)")
+        help="those of followers and goodput (default %(default)s)")
+    add("--deadline", type=_seconds, default=2, metavar="S",
+        help="that of the calls of goodput, unless the disks are slow (default %(default)s)")
     add("--libraries", type=_names(list(LIBRARIES)), default=",".join(LIBRARIES), metavar="LIST",
         help="those of producers; without java, streams reads only in Go (default %(default)s)")
     add("--records", type=_whole(10_000, 10**8), metavar="N",
@@ -182,8 +184,8 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         help="quorum_bench (default: that of --bin, or else of bazel-bin)")
     add("--against", metavar="COMMIT|DIR",
         help="another quorumd for writers, kills, many, overload, instructions, far, disks, keys, "
-        "leases, outages, goodput, replays and --load. In locks, producers, streams and groups, it "
-        "gets the libraries of its commit. Its figures are never saved")
+        "leases, outages, followers, goodput, replays and --load. In locks, producers, streams "
+        "and groups, it gets the libraries of its commit. Its figures are never saved")
     add("--against-generator", type=Path, metavar="FILE",
         help="another quorum_bench for that side, to compare two clients")
     add("--quorumd", type=str.split, default=[], metavar="FLAGS",

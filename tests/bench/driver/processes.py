@@ -90,6 +90,11 @@ class Process:
         return dict(json.loads(line))
 
 
+def on_cores(cores: Sequence[int], command: Sequence[object]) -> Sequence[object]:
+    """Without cores, the command may use all."""
+    return ["taskset", "--cpu-list", ",".join(map(str, cores)), *command] if cores else command
+
+
 def cpu_seconds(pid: int) -> float:
     # The number that clock_getcpuclockid(3) gives. /proc has only steps of 10 ms.
     return time.clock_gettime(~pid << 3 | 2)

@@ -123,6 +123,8 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("backups", "Frequent backups", "backups", report_disk.backups),
     ("history", "History", "history-calls history-idle history-watcher", report_history.costs),
     ("undo", "Undo", "undo", report_history.undo),
+    ("followers", "Leaders and followers", " ".join(CASES["followers"]),
+     partial(report_ratios.lines, report_ratios.FOLLOWERS)),
     ("goodput", "Overload", " ".join(CASES["goodput"]), report_goodput.lines),
     ("renewals", "Renewals beside a flood", "renewals",
      partial(report_ratios.lines, report_ratios.RENEWALS)),

@@ -3,7 +3,8 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from goodput import CALLS, RATE, SETTINGS
+from call_load import CALLS, RATE
+from goodput import SETTINGS
 from processes import Run
 from tables import by_player, cell, of_kind, spread, table
 
@@ -21,9 +22,10 @@ def _rows(runs: Sequence[Run]) -> Iterator[list[str]]:
                 yield [setting.label, call.title(), who,
                        ", ".join(sorted({run["limit"] for run in group})),
                        *(cell(group, figure, 0) for figure in ("sustained", "offered", RATE)),
-                       spread(group, "ratio", 2), _failures(group)]
+                       spread(group, "ratio", 2), _failures(group), cell(group, "peak_mib", 0),
+                       cell(group, "client_cpu_share", 2)]
 
 
 def lines(runs: Sequence[Run]) -> list[str]:
     return table(["", "call", "system", "limit", "sustained/s", "offered/s", "timely/s",
-                  "timely / sustained", "failures"], _rows(runs))
+                  "timely / sustained", "failures", "a node's peak MiB", "generator's cores"], _rows(runs))

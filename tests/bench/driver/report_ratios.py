@@ -3,7 +3,10 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from call_load import CALLS
+from followers import CALLERS, PLACES
 from processes import Run
+from producer_cases import RTT_MS
 from tables import NAMES, RATE, figure, median, number, of_kind, spread, table
 
 
@@ -70,6 +73,14 @@ RENEWALS = [Ratio(f"{label}, {place}", "renewals", kind, name)
             for kind, place in (("leader", "at the leader"), ("follower", "through a follower"))
             for name, label in (("timely_percent", "% of renewals in time"),
                                 ("mean_ms", "… their mean ms"), ("gets_per_second", "… Gets/s"))]
+FOLLOWERS = [
+    Ratio(f"{call.title()} {where}, {label}", part, f"{kind}_{call}_{place}", name, digits, system)
+    for label, part, kind, name, digits in (
+        (f"{CALLERS} callers, calls/s", "near-calls", "busy", RATE, 0),
+        (f"{CALLERS} callers, CPU µs", "near-calls", "busy", "cpu_us", 1),
+        ("alone, p50 ms", "near-calls", "lone", "p50_ms", 3),
+        (f"alone at {RTT_MS} ms, p50 ms", "far-calls", "far", "p50_ms", 1))
+    for call in CALLS for place, where in PLACES.items() for system in ("against", "etcd")]
 
 
 def _cells(ratio: Ratio, runs: Sequence[Run]) -> Iterator[list[str]]:

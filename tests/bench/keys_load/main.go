@@ -1,4 +1,4 @@
-// The client in the runs `keys`, `leases`, `outages`, `goodput` and `tenants` of ./dev bench.
+// The client in the runs `keys`, `leases`, `outages` and `tenants` of ./dev bench.
 //
 //	keys_load (quorum | etcd) HOST:PORT,... TOPIC VERB NUMBER...
 //
@@ -239,14 +239,7 @@ var verbs = map[string]struct {
 	"tenant-writes": {"TENANTS SECONDS", bench.ownerWrites},
 	"tenant-list":   {"TENANTS SECONDS", bench.tenantLists},
 	"tenant-status": {"TENANTS SECONDS", bench.statuses},
-	"flooded-renew": {"NODE ITS_PID WARMUP SECONDS", bench.floodedRenewals},
-
-	"sustain-put":    {"CALLERS " + floodNumbers, sustain(floodPut)},
-	"sustain-get":    {"CALLERS " + floodNumbers, sustain(floodGet)},
-	"sustain-append": {"CALLERS " + floodNumbers, sustain(floodAppend)},
-	"offer-put":      {"RATE " + floodNumbers, offer(floodPut)},
-	"offer-get":      {"RATE " + floodNumbers, offer(floodGet)},
-	"offer-append":   {"RATE " + floodNumbers, offer(floodAppend)},
+	"flooded-renew": {"NODE ITS_PID DEADLINE WARMUP SECONDS", bench.floodedRenewals},
 }
 
 func main() {

@@ -1,0 +1,3 @@
+module quorum/bench/call_load
+
+go 1.26.0

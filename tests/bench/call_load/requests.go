@@ -1,0 +1,84 @@
+package main
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+)
+
+// Large values get fewer keys, so that the requests fit into this much memory.
+const requestsBytesMax = 32 << 20
+
+type request struct {
+	path string
+	// The message, behind gRPC's prefix.
+	body []byte
+	// A shorter answer lacks the value.
+	answerBytesMin int
+}
+
+type callKind struct {
+	path   string
+	encode func(topic, key string, value []byte) []byte
+	// For a read, the call that stores its keys.
+	writer string
+}
+
+var callKinds = map[string]callKind{
+	"put": {pb.KeyService_Put_FullMethodName, func(topic, key string, value []byte) []byte {
+		return marshal(&pb.PutRequest{Topic: topic, KeyKind: &pb.PutRequest_Key{Key: key},
+			ValueKind: &pb.PutRequest_BinaryValue{BinaryValue: value}})
+	}, ""},
+	"get": {pb.KeyService_Get_FullMethodName, func(topic, key string, _ []byte) []byte {
+		return marshal(&pb.GetKeyRequest{Topic: topic, KeyKind: &pb.GetKeyRequest_Key{Key: key}})
+	}, "put"},
+	"append": {pb.LogService_Append_FullMethodName, func(topic, key string, value []byte) []byte {
+		return marshal(&pb.AppendRequest{Topic: topic, Partition: new(uint32),
+			Records: []*pb.Record{{Key: []byte(key), Value: value}}})
+	}, ""},
+	"etcd-put": {"/etcdserverpb.KV/Put", func(_, key string, value []byte) []byte {
+		return bytesFields([]byte(key), value)
+	}, ""},
+	"etcd-get": {"/etcdserverpb.KV/Range", func(_, key string, _ []byte) []byte {
+		return bytesFields([]byte(key))
+	}, "etcd-put"},
+}
+
+func marshal(message proto.Message) []byte {
+	encoded, err := proto.Marshal(message)
+	check(err)
+	return encoded
+}
+
+// bytesFields encodes the fields 1, 2 and so on of a message.
+func bytesFields(values ...[]byte) (message []byte) {
+	for i, value := range values {
+		message = protowire.AppendTag(message, protowire.Number(i+1), protowire.BytesType)
+		message = protowire.AppendBytes(message, value)
+	}
+	return message
+}
+
+// requests returns one request for each key.
+func (k callKind) requests() []*request {
+	all := make([]*request, max(*topics, min(*keyCount, requestsBytesMax / *valueBytes)))
+	for i := range all {
+		name, value := *topic, make([]byte, *valueBytes)
+		if i%*topics > 0 {
+			name += fmt.Sprint(i % *topics)
+		}
+		rand.Read(value)
+		message := k.encode(name, fmt.Sprintf("%s/%07d", *topic, i), value)
+		prefix := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message)))
+		all[i] = &request{path: k.path, body: append(prefix, message...)}
+		if k.writer != "" {
+			all[i].answerBytesMin = len(value)
+		}
+	}
+	return all
+}
