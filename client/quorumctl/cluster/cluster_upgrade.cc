@@ -19,7 +19,8 @@ When to run it:
   - Run the command after all nodes run the new version.
   - The level cannot be lowered, and a version whose highest level is below it no longer starts.
   - If the cluster has the highest level already, nothing changes.
-  - A cluster reaches level 7 without this command.)";
+  - A cluster reaches level 7 without this command. Level 8 adds ACL entries for a prefix,
+    tenant.bytes, and a shared stream for the calls that nodes forward.)";
 
 struct ClusterUpgrade : Command {
   std::vector<NodeId> without;
