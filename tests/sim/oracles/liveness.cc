@@ -202,7 +202,8 @@ std::string SimCluster::WhatMembersMiss() const {
 std::string SimCluster::WhatCatalogMisses() const {
   std::string missing = topics_->WhatIsMissing();
   if (!missing.empty()) return missing;
-  if (catalog_.catalog().format_level() < kFormatLevelMax) return "the upgrade is not done";
+  // A cluster that began with old programs rises no higher without `cluster upgrade`.
+  if (catalog_.catalog().format_level() < kFormatLevelMin) return "the upgrade is not done";
   for (const auto& node : nodes_) {
     missing = WhatNodeMisses(*node);
     if (missing.empty()) missing = WhatIsLeft(*node);
