@@ -51,6 +51,8 @@ type Client struct {
 	hashedOver sync.Map
 	// The stampSlots of each topic that a KV has written.
 	stampSlots sync.Map
+	// The keyLeaders of each topic that a KV has called.
+	keyLeaders sync.Map
 	lockLines  lockLines
 	// The node that has taken the last change of a topic.
 	changedAt atomic.Int32

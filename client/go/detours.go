@@ -34,6 +34,9 @@ const (
 
 // noteResult learns from the end of a call or stream.
 func (p *pool) noteResult(l *link, r *route, err error) {
+	if r.hinted && err != nil && errorOf(status.Convert(err)).retryable() {
+		p.doubtHint(r)
+	}
 	if err == nil {
 		delete(p.avoidedUntil, l.node)
 	} else if context.Cause(r.ctx) == errLate || status.Code(err) == codes.DeadlineExceeded ||

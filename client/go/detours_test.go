@@ -42,7 +42,7 @@ func (n *fakeNode) DeleteTopic(
 }
 
 func (k fakeKeys) Get(ctx context.Context, r *pb.GetKeyRequest) (*pb.GetKeyResponse, error) {
-	return &pb.GetKeyResponse{}, k.node.forward(ctx, r.Timeout.AsDuration())
+	return &pb.GetKeyResponse{}, k.node.serveKey(ctx, r.Timeout.AsDuration())
 }
 
 func (k fakeKeys) History(ctx context.Context, r *pb.HistoryRequest) (*pb.HistoryResponse, error) {
@@ -50,7 +50,7 @@ func (k fakeKeys) History(ctx context.Context, r *pb.HistoryRequest) (*pb.Histor
 }
 
 func (k fakeKeys) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	return parse[pb.TxnResponse](txnDone), k.node.forward(ctx, r.Timeout.AsDuration())
+	return parse[pb.TxnResponse](txnDone), k.node.serveKey(ctx, r.Timeout.AsDuration())
 }
 
 // Watch has one key, which is the node's id.

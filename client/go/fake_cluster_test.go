@@ -32,7 +32,11 @@ type fakeCluster struct {
 	// Each call except the probes, as "NODE METHOD".
 	calls  seen
 	probes atomic.Int32
-	logs   seen
+	// The node of each Get and write of a key, the calls of DescribeTopic, and the error of those.
+	keyCalls     seen
+	descriptions atomic.Int32
+	undescribed  atomic.Pointer[error]
+	logs         seen
 }
 
 type fakeNode struct {
@@ -47,6 +51,8 @@ type fakeNode struct {
 	// Whether the node is cut off from its peers, and the time of each DescribeCluster.
 	cut   atomic.Bool
 	delay atomic.Int64
+	// The error of each Get and write of a key, or nil.
+	keyFailure atomic.Pointer[error]
 	// Closed unless the node is frozen.
 	awake atomic.Pointer[chan struct{}]
 }

@@ -80,7 +80,11 @@ func (kv *KV) Get(ctx context.Context, key string) (entry KeyEntry, found bool, 
 	request := &pb.GetKeyRequest{ClusterId: kv.client.clusterID, Topic: kv.topic, Binary: true,
 		Partition: kv.options.Partition, StaleOk: kv.options.StaleOK,
 		KeyKind: &pb.GetKeyRequest_BinaryKey{BinaryKey: []byte(key)}}
-	answer, failure := readKeys(ctx, kv.client, kv.client.keys.Get, request, &request.Timeout)
+	var w routeOptions
+	if !kv.options.StaleOK {
+		w.hint = kv.leaderHint(request.GetBinaryKey())
+	}
+	answer, failure := readKeys(ctx, kv.client, w, kv.client.keys.Get, request, &request.Timeout)
 	if failure != nil {
 		return KeyEntry{}, false, failure.during("get a key of " + kv.topic)
 	}
@@ -98,7 +102,8 @@ func (kv *KV) List(ctx context.Context, prefix string) ([]KeyEntry, error) {
 		PrefixKind: &pb.ListRequest_BinaryPrefix{BinaryPrefix: []byte(prefix)}}
 	var entries []KeyEntry
 	for more := true; more; more = request.PageToken != "" {
-		page, failure := readKeys(ctx, kv.client, kv.client.keys.List, request, &request.Timeout)
+		page, failure := readKeys(
+			ctx, kv.client, routeOptions{}, kv.client.keys.List, request, &request.Timeout)
 		if failure != nil {
 			return nil, failure.during("list the keys of " + kv.topic)
 		}
@@ -124,12 +129,11 @@ func nextKeyTimeout(last time.Duration, failure *Error) time.Duration {
 
 // readKeys repeats a read. It sets the request's field `timeout` for each attempt.
 func readKeys[Request, Answer any](
-	ctx context.Context, c *Client,
+	ctx context.Context, c *Client, w routeOptions,
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
 	timeout **durationpb.Duration,
 ) (*Answer, *Error) {
 	limit := keyAttemptTimeout
-	var w routeOptions
 	return retryLoop(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
 		*timeout = durationpb.New(limit)
 		answer, failure, again := invokeOnce(ctx, c, &w, limit+answerGrace, call, request)

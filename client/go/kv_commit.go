@@ -41,14 +41,23 @@ type keyTopic struct {
 // partition.
 func (t *keyTopic) lastWrite(txn *pb.TxnRequest) *pb.KeyEntry {
 	partition := txn.GetPartition()
-	if txn.Partition == nil && len(txn.Puts) > 0 {
-		partition = PartitionOfKey(txn.Puts[0].GetBinaryKey(), t.partitions)
-	} else if txn.Partition == nil && len(txn.Deletes) > 0 {
-		partition = PartitionOfKey(txn.Deletes[0].GetBinaryKey(), t.partitions)
+	if txn.Partition == nil {
+		partition = PartitionOfKey(firstKey(txn), t.partitions)
 	}
 	found, _ := t.written.Load(partition)
 	entry, _ := found.(*pb.KeyEntry)
 	return entry
+}
+
+// firstKey returns the first key that a Txn writes, or nil.
+func firstKey(txn *pb.TxnRequest) []byte {
+	switch {
+	case len(txn.Puts) > 0:
+		return txn.Puts[0].GetBinaryKey()
+	case len(txn.Deletes) > 0:
+		return txn.Deletes[0].GetBinaryKey()
+	}
+	return nil
 }
 
 // stampSlots has a client's producer ids for one topic. Each has one write outstanding.
@@ -99,6 +108,7 @@ func (kv *KV) write(ctx context.Context, txn Txn, topicID *uint64) ([]KeyEntry, 
 	}
 	ctx, release := kv.client.limit(ctx)
 	defer release()
+	w.route.hint = kv.leaderHint(firstKey(w.request.Txn))
 	ttl, plainTimeout := txn.leaseTTL(), defaultTimeout/2
 	if ttl > 0 {
 		// A node that is cut off from its peers must refuse in time for another one to renew the key.

@@ -105,12 +105,14 @@ type pool struct {
 	electionUntil time.Time
 	// Until then, each of these nodes is the last choice (detours.go).
 	avoidedUntil map[int32]time.Time
+	// Until then, hints of these nodes are ignored (kv_leaders.go).
+	unhintedUntil map[int32]time.Time
 }
 
 // Chance spreads the streams of many clients over the nodes.
 func newPool(c *Client) *pool {
 	return &pool{client: c, stuck: make(chan struct{}, 1), turn: rand.N(1 << 16),
-		avoidedUntil: map[int32]time.Time{}}
+		avoidedUntil: map[int32]time.Time{}, unhintedUntil: map[int32]time.Time{}}
 }
 
 // publish wakes the calls that wait for a link. The caller holds the mutex.
@@ -150,6 +152,9 @@ func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 	var l *link
 	if r != nil && r.prefer != 0 {
 		l = p.find(func(l *link) bool { return l.node == r.prefer })
+	} else if r != nil {
+		l = p.findHinted(r.hint)
+		r.hinted = l != nil
 	}
 	if r != nil && l == nil {
 		// The route has a link already if gRPC itself retries, as the service config tells it to.

@@ -198,6 +198,8 @@ type routeKey struct{}
 type routeOptions struct {
 	// The node to take if it is usable; 0 means any.
 	prefer int32
+	// The node to take unless it has lately been slow or has failed (kv_leaders.go); 0 means none.
+	hint int32
 	// The link whose node to take last; may be nil.
 	avoid *link
 	// Replaces the cancellation of the call when its node is silent. It runs with the pool's mutex.
@@ -212,8 +214,9 @@ type route struct {
 	pool   *pool
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	// The pool's mutex guards it. Nil until gRPC has picked.
-	link *link
+	// The pool's mutex guards these two. The link is nil until gRPC has picked.
+	link   *link
+	hinted bool
 
 	mutex   sync.Mutex
 	timer   *time.Timer
@@ -288,6 +291,9 @@ func (r *route) heard() {
 }
 
 func (r *route) late() {
+	r.pool.mutex.Lock()
+	r.pool.doubtHint(r)
+	r.pool.mutex.Unlock()
 	r.pool.suspect(func(l *link) bool { return l == r.link })
 	r.pool.openSpare()
 	r.pool.checkStuck()
