@@ -75,7 +75,8 @@ func dial(address string, mutex *sync.Mutex) *link {
 	l.framer.SetReuseFrames()
 	l.encoder = hpack.NewEncoder(&l.headers)
 	l.output.WriteString(http2.ClientPreface)
-	check(l.framer.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: receiveWindow}))
+	window := http2.Setting{ID: http2.SettingInitialWindowSize, Val: receiveWindow}
+	check(l.framer.WriteSettings(window))
 	check(l.framer.WriteWindowUpdate(0, receiveWindow))
 	l.flush()
 	go l.write(socket)

@@ -28,4 +28,5 @@ def _rows(runs: Sequence[Run]) -> Iterator[list[str]]:
 
 def lines(runs: Sequence[Run]) -> list[str]:
     return table(["", "call", "system", "limit", "sustained/s", "offered/s", "timely/s",
-                  "timely / sustained", "failures", "a node's peak MiB", "generator's cores"], _rows(runs))
+                  "timely / sustained", "failures", "a node's peak MiB", "generator's cores"],
+                 _rows(runs))
