@@ -250,6 +250,8 @@ enum class Plant {
   kLocalAttemptIsUnstamped,
   // A write of keys is reported as refused after an attempt with an unknown outcome.
   kTxnRefusalHidesUnknown,
+  // A linearizable reader joins a question for the high watermark that has left already.
+  kReaderJoinsSentQuestion,
   // Concurrent writes get the same stamp.
   kSlotIsShared,
   // A node that has repeated a Commit reports its own duplicate, so the client stamps it again.
@@ -258,6 +260,10 @@ enum class Plant {
   kEvictedStampCountsAsNew,
   // A retry names a committed position that its node has learned after the first attempt.
   kRetryTakesNewPosition,
+  // `if_owner` holds until the binding that replaces the owner is committed.
+  kOwnerIsJudgedAtWatermark,
+  // `if_owner` is judged before a retry is recognised as a duplicate.
+  kOwnerIsJudgedBeforeRetry,
   // A topic with history is compacted up to the end of its log.
   kHistoryLimitIsIgnored,
   // The records above the limit of the history count for the size that makes a compaction due.
@@ -304,6 +310,8 @@ enum class Plant {
   kLaggingCatalogDeniesTopic,
   // A prefix that ends within the first component is served by one partition.
   kOpenComponentHasOnePartition,
+  // A tenant's counter keeps its deleted keys.
+  kTenantCounterIgnoresDeletes,
   // A retry's committed_offset counts although the client took it from another partition.
   kForeignCommittedOffsetCounts,
   // A node compresses and compacts although older programs may still have to read its log.
