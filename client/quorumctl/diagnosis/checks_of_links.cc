@@ -110,6 +110,7 @@ void AddSilent(const Survey& survey, const SurveyedNode& node, Findings* found) 
 bool SeemsToRun(const Survey& survey, const SurveyedNode& node) {
   if (node.report.has_value()) return true;
   if (node.error.has_value() && node.error->origin == Error::Origin::kServer) return true;
+  if (node.has_just_stopped) return false;
   bool missed = false;
   for (const SurveyedNode& other : survey.nodes) {
     if (!other.report.has_value()) continue;

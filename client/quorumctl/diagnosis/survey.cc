@@ -26,6 +26,8 @@ constexpr size_t kLeaderlessTopicsMax = 50;
 // A node that hangs must leave time for the next one.
 constexpr Duration kSurveyAttemptTime = std::chrono::seconds(3);
 constexpr Duration kSurveyConnectTime = std::chrono::seconds(5);
+// Within this time, the probes of the nodes and the controller notice that a node is down.
+constexpr Duration kSilenceNoticeTime = std::chrono::seconds(10);
 
 ClientOptions WithShortAttempts(ClientOptions options) {
   options.attempt_timeout = std::min(options.attempt_timeout, kSurveyAttemptTime);
@@ -149,6 +151,7 @@ Survey Surveyor::Take(const SurveyOptions& options) {
   }
   survey.cluster = cluster_;
   survey.nodes = AskNodes(options);
+  MarkJustStopped(&survey);
   AskControllerAgain(options, &survey);
   if (options.with_large_probes) ProbeLinks(options, &survey);
   if (options.with_partitions) AskPartitions(options, &survey);
@@ -206,6 +209,19 @@ std::vector<SurveyedNode> Surveyor::AskNodes(const SurveyOptions& options) {
     kept = answer.address.empty() || misled ? node_clients_.erase(kept) : std::next(kept);
   }
   return nodes;
+}
+
+void Surveyor::MarkJustStopped(Survey* survey) {
+  const MonoTime now = SystemClock().Now();
+  for (SurveyedNode& node : survey->nodes) {
+    const int32_t id = node.entry.node_id();
+    if (node.report.has_value()) {
+      silent_since_[id] = std::nullopt;
+    } else if (const auto known = silent_since_.find(id); known != silent_since_.end()) {
+      known->second = known->second.value_or(now);
+      node.has_just_stopped = now - *known->second < kSilenceNoticeTime;
+    }
+  }
 }
 
 // A call of its own, because its duration would blur the clocks, and its failure must lose no

@@ -44,6 +44,8 @@ struct SurveyedNode {
   // A node that was queried has one of these two.
   std::optional<v1::DescribeNodeResponse> report;
   std::optional<Error> error;
+  // It has stopped answering this Surveyor so recently that other nodes may not have noticed.
+  bool has_just_stopped = false;
   // The clock of the node minus that of this process. It may be wrong by `clock_uncertainty` in
   // both directions, because the call takes time. Only with a report.
   Duration clock_offset = Duration::zero();
@@ -95,6 +97,7 @@ class Surveyor {
  private:
   const QuorumClient& ClientOf(const std::string& address);
   std::vector<SurveyedNode> AskNodes(const SurveyOptions& options);
+  void MarkJustStopped(Survey* survey);
   void AskControllerAgain(const SurveyOptions& options, Survey* survey);
   void ProbeLinks(const SurveyOptions& options, Survey* survey);
   void AskPartitions(const SurveyOptions& options, Survey* survey);
@@ -104,6 +107,8 @@ class Surveyor {
   ClusterDescription cluster_;
   // By address. Each calls only that address.
   std::map<std::string, QuorumClient> node_clients_;
+  // For each node that has ever reported: when its silence was noticed, or empty if it reports.
+  std::map<int32_t, std::optional<MonoTime>> silent_since_;
 };
 
 }  // namespace quorum::client::quorumctl
