@@ -171,6 +171,7 @@ std::string ConsolePartition(console::Query query, const Admin& admin, const Cal
   if (!name.has_value()) return ConsoleMistake("partition must be TOPIC:PARTITION");
   auto topic = admin.DescribeTopicQuorums(name->topic, {name->index}, View::kLeader, call);
   if (!topic.ok()) return ConsoleFailure(topic.error());
+  const std::string topic_id = absl::StrCat(topic.value().topic_id());
   std::vector<StatusRow> rows;
   AddRows(std::move(topic.value()), &rows);
   StatusRow& row = rows.front();
@@ -185,7 +186,8 @@ std::string ConsolePartition(console::Query query, const Admin& admin, const Cal
     row.quorum.clear_error();
     row.quorum.set_stale(true);
   }
-  return ConsoleValue({{"state", StateName(row)}, {"quorum", ToJson(row.quorum)}});
+  return ConsoleValue(
+      {{"topicId", topic_id}, {"state", StateName(row)}, {"quorum", ToJson(row.quorum)}});
 }
 
 Json ConsoleBytes(const std::string& bytes) {
@@ -257,6 +259,11 @@ std::string ConsoleGroups(const QuorumClient& client, const CallOptions& call) {
   for (const GroupLag& lag : found.groups) {
     groups.push_back(GroupLagJson(lag));
     groups.back()["ownersKnown"] = !lag.owners_error.has_value();
+    for (size_t i = 0; i < lag.partitions.size(); ++i) {
+      if (lag.partitions[i].behind == 0) continue;
+      groups.back()["partitions"][i]["unreadOffset"] =
+          absl::StrCat(lag.partitions[i].unread.offset.value());
+    }
   }
   return ConsoleValue({{"groups", std::move(groups)}, {"unsearched", std::move(unsearched)}});
 }

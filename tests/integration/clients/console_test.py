@@ -94,8 +94,7 @@ class ConsoleTest(QuorumctlCase):
         wait_until(line, lambda: cls.ctl(line, None).returncode == 0, pause=0.2)
 
     def tearDown(self) -> None:
-        if folder := os.environ.get("QUORUM_SCREENSHOTS"):
-            self.page.photograph(Path(folder, f"{self._testMethodName}.png"))
+        self.photograph("")
         self.assertEqual(self.page.complaints, [])
 
     def see(self, selector: str, pattern: str) -> re.Match[str]:
@@ -113,6 +112,53 @@ class ConsoleTest(QuorumctlCase):
     def choose(self, partition: str) -> None:
         self.page.run(f"location.hash = '{partition}'")
         self.see("#partition h2", f"^{partition}$")
+
+    def find_groups(self) -> None:
+        self.page.run("document.querySelector('#find-groups').click()")
+        self.see("#find-groups", "Search again")
+
+    def is_in_view(self, selector: str) -> bool:
+        return self.page.run(f"""{{
+            const {{ top, bottom }} = document.querySelector("{selector}").getBoundingClientRect();
+            top >= 0 && bottom <= innerHeight }}""")
+
+    def photograph(self, name: str) -> None:
+        if folder := os.environ.get("QUORUM_SCREENSHOTS"):
+            self.page.photograph(Path(folder, f"{self._testMethodName}{name}.png"))
+
+    @contextlib.contextmanager
+    def narrow_window(self) -> Iterator[None]:
+        self.page.resize(360, 740)
+        try:
+            yield
+            self.photograph("_narrow")
+        finally:
+            self.page.resize(1440, 1000)
+
+    def assert_nothing_overflows(self, selector: str) -> None:
+        with self.narrow_window():
+            self.page.run(f"document.querySelector('{selector}').scrollIntoView()")
+            wait_until("the map has its new width", lambda: self.page.run(
+                "document.querySelector('canvas').width < innerWidth"))
+            self.assertEqual(self.page.run(f"""
+                [...document.querySelectorAll('html, {selector}')]
+                  .filter((one) => one.scrollWidth > one.clientWidth).map((one) => one.innerText)
+                """), [])
+
+    @contextlib.contextmanager
+    def calls_held(self) -> Iterator[None]:
+        """No call of the page is under way inside the block."""
+        self.page.run("""new Promise((done) => {
+            const [real, held] = [fetch, new Set()];
+            const gate = new Promise((open) => { window.release = () => open(fetch = real); });
+            fetch = (url, options) => {
+              if (held.add(url.split('?')[0].replace('records', 'partition')).size === 3) done();
+              return gate.then(() => real(url, { ...options, signal: null }));
+            } })""")
+        try:
+            yield
+        finally:
+            self.page.run("release()")
 
     @contextlib.contextmanager
     def load(self) -> Iterator[None]:
@@ -240,6 +286,55 @@ class ConsoleTest(QuorumctlCase):
         self.see("#partition", f" Snapshot uploaded below {end}, 5 B ")
         self.see("#records code", "^last$")
 
+    def test_05_records_of_a_topic_that_is_replaced_between_two_polls(self) -> None:
+        self.addCleanup(self.choose, "orders:0")
+        self.insist("topic create tmp --replicas=1")
+        self.addCleanup(self.insist, "topic delete tmp")
+        offset = self.json("append tmp:0 old")["baseOffset"]
+        self.choose("tmp:0")
+        self.see("#records code", "^old$")
+        with self.calls_held():
+            self.insist("topic delete tmp")
+            self.insist("topic create tmp --replicas=1")
+            self.assertEqual(self.json("append tmp:0 new")["baseOffset"], offset)
+        self.see("#records code", "^new$")
+
+    def test_06_a_late_answer_is_not_live(self) -> None:
+        with self.calls_held():
+            # The clock stands, so that the state does not become stale.
+            self.page.run("window.now = Date.now; { const at = now() + 3000; Date.now = () => at }")
+            self.addCleanup(self.page.run, "Date.now = now")
+            self.see("#age", "^Waiting")
+        self.see("#age", "^Live")
+
+    def test_06_a_partition_is_searched(self) -> None:
+        self.see("#legend", " 3 topics$")
+        self.page.run("document.querySelector('#filter').focus()")
+        self.page.press(*"single:2")
+        self.assertEqual(self.page.text("#partition h2"), "single:2")
+        self.see("#legend", "^3 healthy 1 topic$")
+        self.photograph("_found")
+        self.page.press("0")
+        self.see("#legend", "^The last partition of this topic is 2")
+        self.page.run("document.querySelector('#filter').select()")
+        self.page.press(*"sin:0")
+        self.see("#legend", "^No topic has this name")
+        self.assertEqual(self.page.text("#sizes"), "")
+        self.page.run("document.querySelector('#filter').value = ''")
+        self.choose("orders:0")
+
+    def test_06_in_a_narrow_window_a_click_shows_the_partition(self) -> None:
+        self.see("#legend", " 3 topics$")
+        with self.narrow_window():
+            self.page.run("document.querySelector('#map').scrollIntoView({ block: 'end' })")
+            self.assertFalse(self.is_in_view("#partition h2"))
+            self.page.click(*self.page.run("""{
+                const { x, y } = document.querySelector('#map .cursor').getBoundingClientRect();
+                [x + 2, y + 2] }"""))
+            self.assertTrue(self.is_in_view("#partition h2"))
+        self.see("#partition tbody", "voter")
+        self.assert_nothing_overflows("#partition")
+
     def test_06_the_keyboard(self) -> None:
         self.page.run("document.querySelector('#filter').focus()")
         self.page.press("Tab")
@@ -259,7 +354,7 @@ class ConsoleTest(QuorumctlCase):
         self.page.press("ArrowRight")
 
     def test_07_owners(self) -> None:
-        self.see("#owners", "No Lead group uses this topic")
+        self.see("#owners", "No member leads this topic. Its consumers are under")
         member = StubMember(lambda: self.cluster.channel(1), "orders", MARKUP, rejoin_after=1,
                             name="billing", address="worker:80")
         self.addCleanup(member.close)
@@ -276,8 +371,22 @@ class ConsoleTest(QuorumctlCase):
         self.addCleanup(member.kill)
         wait_until("the member owns all", lambda: self.ctl(
             "lag mails --group=mailer", 10).stdout.count("worker") == 2)
-        self.page.run("document.querySelector('#find-groups').click()")
-        self.see("#groups", "Search again .* mailer mails gone 1 0 – worker 0–1$")
+        self.find_groups()
+        self.see("#groups tbody", "^mailer mails gone 1 ≥ 0 – worker 0–1$")
+
+    def test_07_the_stuck_partition_among_busy_ones(self) -> None:
+        self.insist("topic create jobs --partitions=6")
+        self.insist("consume jobs --group=runner --create --until-end -- true")
+        for topic in ("jobs", "runner"):
+            self.addCleanup(self.insist, f"topic delete {topic}")
+        offset = self.json("append jobs:4 stuck")["baseOffset"]
+        for partition in range(6):
+            self.ctl(f"append jobs:{partition} later")
+        self.find_groups()
+        self.see("#groups tbody", rf"(?m)^runner jobs behind 7 jobs:4 at {offset}, .* old none$")
+        self.see("#groups .command", "^quorumctl lag jobs --group=runner --tls-dir=")
+        self.assert_nothing_overflows("#groups")
+        self.page.run("document.querySelector('#groups').scrollIntoView()")
 
     def test_08_a_slow_disk_and_a_certificate_that_ends_tomorrow(self) -> None:
         due = self.cluster.authority.issue_node(3, (-5 * DAY, DAY))
@@ -298,12 +407,17 @@ class ConsoleTest(QuorumctlCase):
         self.addCleanup(self.insist, "topic delete live")
         self.insist("put live a 1 --ttl=1h")
         self.see("#key-usage tbody", r"\blive 1 [\d.]+ (Ki)?B 1 0 0% of the ")
+        self.assert_nothing_overflows("#key-usage")
 
     def test_09_a_leader_is_killed(self) -> None:
         self.choose("orders:0")
         victim = int(self.see("#partition tbody", r"(\d) leader")[1])
         first, second = (node for node in self.cluster.addresses if node != victim)
+        get(self.patient_url + "state")
         self.cluster.kill(victim)
+        # The other nodes may not have noticed yet.
+        findings = json.loads(get(self.patient_url + "state")[2])["value"]["findings"]
+        self.assertIn(f"node {victim} is down", " ".join(one["summary"] for one in findings))
         self.see("#partition tbody", f"[{first}{second}] leader")
         self.see("#partition", f"^orders:0 bare majority .* {victim} voter silent")
         self.see(f"[data-node='{victim}']", "silent")
@@ -335,12 +449,33 @@ class ConsoleTest(QuorumctlCase):
         self.see_problem("links", f"no other node reaches node {node}")
         self.see("#nodes", f"Cannot reach node {node}")
 
+    def test_11_groups_are_unknown_without_a_majority(self) -> None:
+        cut = next(node for node, flags in self.cluster.node_flags.items() if flags)
+        self.cluster.kill(cut)
+        self.insist("topic create positions --config=cleanup.policy=compact --replicas=2")
+        victim, last = self.cluster.processes
+        self.insist(f"topic describe positions --direct --bootstrap={self.cluster.addresses[last]}")
+        self.cluster.kill(victim)
+        self.find_groups()
+        self.assertRegex(self.page.text("#groups"), r"[\d:]+ Groups may be missing.* positions:0$")
+        self.page.run("document.querySelector('#groups').scrollIntoView({ block: 'center' })")
+
     def test_11_old_data_is_marked(self) -> None:
         for node in list(self.cluster.processes):
             self.cluster.kill(node)
         self.see("#banner", r"^This is the state of [\d:]+\. .*no node")
         self.see("#age", "^Stale")
-        self.see("main.stale #nodes", "Node 1")
+        self.see("main.stale #nodes", r"^(Node \d (controller )?unknown .*){3}")
+        self.see("#problems", "^unknown The checks have no current result")
+        self.see("#legend", r"^\d+ unknown \d+ topics$")
+        self.page.run("scrollTo(0, 0)")
+        self.photograph("_wide")
+        with self.narrow_window():
+            self.page.run("document.querySelector('#legend').scrollIntoView({ block: 'center' })")
+            self.assertTrue(self.is_in_view("#banner"))
+        self.page.open(self.url)
+        self.see("#banner", "no node")
+        self.assertEqual(self.page.text("#sizes, #problems"), "\n")
         self.console.kill()
         self.see("#banner", "quorumctl console does not answer")
 
@@ -373,6 +508,9 @@ class ConsoleTest(QuorumctlCase):
         self.page.run("import('./map.js').then((map) => map.showMap(undefined))")
         self.see("#legend", "^10,000 unknown")
         self.assertNotIn("no leader", self.page.text("#map .tip:not([hidden])"))
+        self.page.run("""import('./charts.js').then((charts) => charts.showCharts(
+            [{ time: 0, syncs: new Map([1, 2, 3, 4, 5].map((node) => [node, 0.129])) }]))""")
+        self.assert_nothing_overflows("#charts figure:last-child .figures")
         end = (1 << 62) - 1
         quorum = {"leaderId": 1, "highWatermark": str(end), "logEndOffset": str(end),
                   "currentVoters": [{"nodeId": 2, "logEndOffset": str(end - 1)}], "observers": [],

@@ -101,7 +101,7 @@
  * @property {string} [logEndOffset]
  * @property {string} [lastFetchAge]
  *
- * @typedef {{state: string, quorum: Quorum}} Partition
+ * @typedef {{topicId: string, state: string, quorum: Quorum}} Partition
  *
  * @typedef {{size: number, head: string}} Bytes `head` is the first of them, in base64.
  *
@@ -140,7 +140,8 @@
  * @property {number} partition
  * @property {string} state
  * @property {string} [behind]
- * @property {string} [ageMs]
+ * @property {string} [unreadOffset] Of the first unread record, if there is one.
+ * @property {string} [ageMs] Of that record.
  * @property {string} [reason] Why the state is gone or unknown.
  * @property {string} [owner]
  *

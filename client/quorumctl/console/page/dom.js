@@ -103,9 +103,10 @@ export const nodeColour = (id) => `--node-${(id - 1) % 8}`;
 /** @type {(titles: string[], rows: Child[][]) => Element} A title "#Lag" aligns to the right. */
 export function table(titles, rows) {
   const align = titles.map((title) => (title.startsWith('#') ? '.number' : ''));
-  const head = titles.map((title, i) => make(`th${align[i]}`, {}, title.replace('#', '')));
+  const names = titles.map((title) => title.replace('#', ''));
+  const head = names.map((name, i) => make(`th${align[i]}`, {}, name));
   const body = rows.map((row) =>
-    make('tr', {}, row.map((cell, i) => make(`td${align[i]}`, {}, cell))));
+    make('tr', {}, row.map((cell, i) => make(`td${align[i]}`, { 'data-title': names[i] }, cell))));
   return make('table', {}, make('thead', {}, make('tr', {}, head)), make('tbody', {}, body));
 }
 

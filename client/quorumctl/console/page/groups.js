@@ -2,7 +2,7 @@
 // only on request.
 
 import { askGroups } from './api.js';
-import { badge, empty, fill, heading, make, part, partitionLink, table } from './dom.js';
+import { badge, commandOn, empty, fill, heading, make, part, partitionLink, table } from './dom.js';
 import { UNKNOWN, clock, duration, ranges, whole } from './format.js';
 
 /** @import { Answer, GroupLag, Groups, PartitionLag } from './api.js' */
@@ -13,6 +13,7 @@ const LAG_STATES = [
   ['blocked', 'bad'], ['gone', 'bad'], ['uncovered', 'bad'], ['unknown', 'warn'],
   ['behind', 'info'], ['current', 'good'],
 ];
+const COMMANDS_MAX = 3;
 
 /** @type {Answer<Groups> | undefined} */
 let found;
@@ -42,22 +43,51 @@ function ownersOf({ partitions, ownersKnown }) {
     ` ${indexesOf(partitions.filter(({ owner }) => owner === name))}`)));
 }
 
+/** @type {(lag: GroupLag) => Child} A sum that lacks a partition is marked as a lower bound. */
+function behindOf({ partitions }) {
+  const measured = partitions.filter(({ behind }) => behind !== undefined);
+  if (measured.length === 0) return UNKNOWN;
+  const sum = whole(measured.reduce((total, one) => total + BigInt(one.behind ?? 0), 0n));
+  return measured.length < partitions.length ? `≥ ${sum}` : sum;
+}
+
+/** @type {(partition: PartitionLag) => number} -1 if no record is known to wait. */
+const waitMsOf = ({ unreadOffset, ageMs }) => (unreadOffset ? Number(ageMs) : -1);
+
+/**
+ * Busy partitions are behind too, so only the age of its unread record shows a stuck one.
+ * @type {(lag: GroupLag) => PartitionLag}
+ */
+const oldestOf = ({ partitions }) =>
+  partitions.reduce((a, b) => (waitMsOf(b) > waitMsOf(a) ? b : a));
+
 /** @type {(lag: GroupLag) => Child[]} */
 function rowOf(lag) {
-  const measured = lag.partitions.filter(({ behind }) => behind !== undefined);
-  const behind = measured.reduce((sum, one) => sum + BigInt(one.behind ?? 0), 0n);
-  const ageMs = Math.max(0, ...measured.map((one) => Number(one.ageMs)));
+  const oldest = oldestOf(lag);
+  const unread = waitMsOf(oldest) < 0 ? UNKNOWN : make('div', {},
+    partitionLink(`${lag.topic}:${oldest.partition}`), ' ',
+    make('span.route', {}, `at ${whole(oldest.unreadOffset)},`), ' ',
+    make('span.route', {}, `${duration(waitMsOf(oldest) / 1000)} old`));
   return [make('bdi.name', {}, lag.group), make('bdi.name', {}, lag.topic), statesOf(lag),
-    measured.length > 0 ? whole(behind) : UNKNOWN, behind > 0n ? duration(ageMs / 1000) : UNKNOWN,
-    ownersOf(lag)];
+    behindOf(lag), unread, ownersOf(lag)];
+}
+
+/** @type {(groups: GroupLag[]) => Child[]} A command for each group that is not current. */
+function commandsOf(groups) {
+  return groups.filter(({ partitions }) => partitions.some(({ state }) => state !== 'current'))
+    .sort((a, b) => waitMsOf(oldestOf(b)) - waitMsOf(oldestOf(a))).slice(0, COMMANDS_MAX)
+    .map(({ topic, group }) => commandOn('lag', topic, ` --group=${group}`));
 }
 
 /** @type {(groups: Groups) => Child[]} */
 function bodyOf({ groups, unsearched }) {
+  if (groups.length + unsearched.length === 0) {
+    return [empty('No topic that you may read holds a position.')];
+  }
   return [
-    groups.length > 0
-      ? table(['Group', 'Topic', 'State', '#Behind', '#Age', 'Owners'], groups.map(rowOf))
-      : empty('No topic that you may read holds a position.'),
+    groups.length > 0 &&
+      table(['Group', 'Topic', 'State', '#Behind', 'Oldest unread', 'Owners'], groups.map(rowOf)),
+    ...commandsOf(groups),
     unsearched.length > 0 && make('p.notice.warn', {}, 'Groups may be missing. No answer from',
       unsearched.flatMap((topic) => [' ', partitionLink(`${topic}:0`)])),
   ];

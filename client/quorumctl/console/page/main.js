@@ -3,7 +3,7 @@
 
 import { askOwners, askPartition, askRecords, askState } from './api.js';
 import { showCharts } from './charts.js';
-import { fill, make, part, setConnection } from './dom.js';
+import { badge, fill, make, part, setConnection } from './dom.js';
 import { clock, counted } from './format.js';
 import { findGroups, showGroups } from './groups.js';
 import { History } from './history.js';
@@ -12,7 +12,7 @@ import { drawMap, markChosen, showMap } from './map.js';
 import { showMoves } from './moves.js';
 import { showNodes } from './nodes.js';
 import { showOwners } from './owners.js';
-import { showPartition } from './partition.js';
+import { revealPartition, showPartition } from './partition.js';
 import { Poller } from './poller.js';
 import { showProblems } from './problems.js';
 import { newestRange, showRecords } from './records.js';
@@ -21,30 +21,55 @@ import { newestRange, showRecords } from './records.js';
 
 // An answer that is older counts as stale, also if no call has failed.
 const FRESH_MS = 15_000;
+// A call to a dead cluster fails only after several time-outs, so a late answer ends "Live".
+const PROMPT_MS = 2000;
 
 const measured = new History();
 /** @type {Map<string, number>} When each part of the page got its data, by its selector. */
 const shownAt = new Map();
+/** @type {State | undefined} */
+let state;
 let failure = '';
+// When the pending call for the state began.
+let askedAt = Infinity;
 let chosen = { name: '', topic: '', group: '', recordsOf: '' };
 
+/** @param {string} selector */
+function isStale(selector) {
+  if (selector === 'main' && failure !== '') return true;
+  return !Poller.paused && Date.now() - (shownAt.get(selector) ?? Infinity) > FRESH_MS;
+}
+
+function ageBadge() {
+  if (isStale('main')) return badge('bad', 'Stale');
+  if (Poller.paused) return badge('warn', 'Paused');
+  if (!state) return badge('plain', 'Loading');
+  return Date.now() - askedAt > PROMPT_MS ? badge('warn', 'Waiting') : badge('good', 'Live');
+}
+
 function showAge() {
-  const now = Date.now();
-  for (const [selector, time] of shownAt) {
-    part(selector).classList.toggle('stale', !Poller.paused && now - time > FRESH_MS);
+  const stale = isStale('main');
+  if (stale && !part('main').matches('.stale')) showHealth(true);
+  for (const selector of ['main', ...shownAt.keys()]) {
+    part(selector).classList.toggle('stale', isStale(selector));
   }
   const time = shownAt.get('main');
-  const stale = failure !== '' || part('main').matches('.stale');
-  part('main').classList.toggle('stale', stale);
-  const [tone, words] = stale ? ['bad', 'Stale'] : Poller.paused ? ['warn', 'Paused']
-    : time ? ['good', 'Live'] : ['plain', 'Loading'];
-  fill(part('#age'), make(`span.badge.${tone}`, {}, words), time && make('time', {}, clock(time)));
+  fill(part('#age'), ageBadge(), time && make('time', {}, clock(time)));
   fill(part('#banner'), stale && [time && `This is the state of ${clock(time)}. `,
     failure || 'The cluster is slow to answer.']);
 }
 
-/** @param {State} state */
-function showState(state) {
+/** @param {boolean} stale An old state must not say that anything is healthy. */
+function showHealth(stale) {
+  if (!state) return;
+  showProblems(state.findings, stale);
+  showNodes(state, stale);
+  showMap(stale ? undefined : state.topics);
+}
+
+/** @param {State} fresh */
+function showState(fresh) {
+  state = fresh;
   const { cluster, topics, findings } = state;
   const partitions = topics?.reduce((sum, topic) => sum + topic.states.length, 0);
   const problems = findings.filter((finding) => finding.severity !== 'note').length;
@@ -52,16 +77,16 @@ function showState(state) {
   fill(part('#cluster'), make('b', {}, cluster.clusterId), counted(cluster.nodes.length, 'node'),
     partitions !== undefined && ` · ${counted(partitions, 'partition')}`);
   setConnection(state.connection);
-  showProblems(findings);
-  showNodes(state);
+  showHealth(false);
   showMoves(state);
   showKeys(state.keys ?? []);
-  showMap(topics);
   followAddress();
 }
 
 async function loadState() {
+  askedAt = Date.now();
   const { value, error } = await askState();
+  askedAt = Infinity;
   failure = error ?? '';
   if (value) {
     shownAt.set('main', Date.now());
@@ -85,11 +110,13 @@ async function loadPartition() {
     asked.recordsOf = '';
     return showRecords(asked.name);
   }
+  // A new topic of the same name may have other records at the same offsets.
+  const wanted = `${answer.value?.topicId} ${range}`;
   // Each denial is a line in the audit log, so a denied call is not repeated.
-  if (asked.recordsOf === `${range}` || asked.recordsOf === 'denied') return;
+  if (asked.recordsOf === wanted || asked.recordsOf === 'denied') return;
   const records = range[0] < range[1] ? await askRecords(asked.name, ...range) : { value: [] };
   if (asked !== chosen) return;
-  asked.recordsOf = records.value ? `${range}` : records.denied ? 'denied' : '';
+  asked.recordsOf = records.value ? wanted : records.denied ? 'denied' : '';
   showRecords(asked.name, records);
 }
 
@@ -115,7 +142,7 @@ const pollers = [new Poller(loadState), partitionPoller, ownersPoller];
 
 function resume() {
   if (document.hidden || Poller.paused) return;
-  // A new topic of the same name may have other records at the same offsets.
+  // A denied call gets another try.
   chosen.recordsOf = '';
   for (const poller of pollers) poller.run();
 }
@@ -165,7 +192,7 @@ async function press(button) {
 
 addEventListener('click', ({ target }) => {
   if (target instanceof HTMLButtonElement) press(target);
-  if (target instanceof HTMLAnchorElement) part('#partition').scrollIntoView({ block: 'nearest' });
+  if (target instanceof HTMLAnchorElement) revealPartition();
 });
 addEventListener('hashchange', followAddress);
 document.addEventListener('visibilitychange', resume);

@@ -4,6 +4,7 @@
 import { empty, fill, make, nodeColour, part } from './dom.js';
 import { STATES, counted, whole } from './format.js';
 import { KEYS, cellAt, layOut } from './map_layout.js';
+import { revealPartition } from './partition.js';
 import { showSizes } from './sizes.js';
 
 /** @import { PartitionName, Topic } from './api.js' */
@@ -26,6 +27,14 @@ let chosen;
 let pointer;
 
 const byLeader = () => part('#colouring input[value=leader]').matches(':checked');
+
+/** The filter holds a part of a topic's name, or a partition such as "orders:7". */
+function search() {
+  const [name, index] = filter.value.trim().split(':');
+  const matching = topics.filter((topic) => (index === undefined
+    ? topic.name.toLowerCase().includes(name.toLowerCase()) : topic.name === name));
+  return { matching, index };
+}
 
 /** @type {(cell: Cell, leaders: boolean) => string} The name of a CSS variable. */
 function colourOf({ topic, index }, leaders) {
@@ -90,6 +99,19 @@ function drawCells(style) {
   }
 }
 
+function searchedCell() {
+  const { index = '' } = search();
+  return /^\d+$/.test(index) ? layout.cells[Number(index)] : undefined;
+}
+
+/** The result is empty if the search has found what it names. */
+function whyNotFound() {
+  if (topics.length === 0) return 'The partitions are not known yet.';
+  if (layout.cells.length === 0) return 'No topic has this name.';
+  const missing = search().index && !searchedCell();
+  return missing ? `The last partition of this topic is ${layout.cells.length - 1}.` : '';
+}
+
 function showLegend() {
   const leaders = byLeader();
   /** @type {Map<string | number, number>} */
@@ -108,9 +130,8 @@ function showLegend() {
       make('b', {}, whole(counts.get(key))), ` ${words}`);
   });
   const shown = counted(new Set(layout.cells.map((cell) => cell.topic)).size, 'topic');
-  if (entries.length > 0) fill(part('#legend'), entries, make('span.hint', {}, shown));
-  else if (topics.length > 0) fill(part('#legend'), empty('No topic has this name.'));
-  else fill(part('#legend'), empty('The partitions are not known yet.'));
+  const why = whyNotFound();
+  fill(part('#legend'), why ? empty(why) : [...entries, make('span.hint', {}, shown)]);
 }
 
 const chosenIndex = () => layout.cells.findIndex(
@@ -137,10 +158,9 @@ function placeTip() {
 export function drawMap() {
   const style = getComputedStyle(map);
   const font = `500 12px ${style.fontFamily}`;
-  const wanted = filter.value.trim().toLowerCase();
   const width = map.clientWidth;
   context.font = font;
-  const matching = topics.filter((topic) => topic.name.toLowerCase().includes(wanted));
+  const { matching } = search();
   showSizes(matching);
   layout = layOut(matching, width, (text) => context.measureText(text).width);
   // A new size also erases the canvas, and resets its context.
@@ -198,7 +218,9 @@ map.addEventListener('keydown', (event) => {
 
 canvas.addEventListener('click', (event) => {
   const cell = cellAt(layout, event.offsetX, event.offsetY);
-  if (cell) choose(cell);
+  if (!cell) return;
+  choose(cell);
+  revealPartition();
 });
 
 canvas.addEventListener('pointermove', (event) => {
@@ -211,6 +233,15 @@ canvas.addEventListener('pointerleave', () => {
   placeTip();
 });
 
-filter.addEventListener('input', drawMap);
+filter.addEventListener('input', () => {
+  drawMap();
+  const cell = searchedCell();
+  if (cell) choose(cell);
+});
+
+filter.addEventListener('keydown', ({ key }) => {
+  if (key === 'Enter' && searchedCell()) revealPartition();
+});
+
 part('#colouring').addEventListener('change', drawMap);
 addEventListener('resize', drawMap);

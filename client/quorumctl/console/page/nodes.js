@@ -67,8 +67,8 @@ function reasonsOf(reasons) {
     reasons.map((reason) => make('p.hint', {}, reason)));
 }
 
-/** @type {(node: ClusterNode, state: State) => Element} */
-function cardOf(node, state) {
+/** @type {(node: ClusterNode, state: State, stale: boolean) => Element} */
+function cardOf(node, state, stale) {
   const { report, error } = state.nodes.find((other) => other.nodeId === node.nodeId) ?? {};
   const findings = state.findings.filter(({ nodeIds }) => nodeIds.includes(node.nodeId));
   const tone = findings.length > 0 ? toneOf(findings[0]) : '';
@@ -79,7 +79,7 @@ function cardOf(node, state) {
       make('h2', {}, nodeDot(node.nodeId), `Node ${node.nodeId}`),
       node.nodeId === state.cluster.controllerId && (report || node.live) &&
         badge('plain', 'controller'),
-      stateOf(node, report)),
+      stale ? badge('plain', 'unknown') : stateOf(node, report)),
     make('p.hint', {}, [rack, address, node.softwareVersion].filter(Boolean).join(' · ')),
     report
       ? [diskOf(report.disk), make('dl', {},
@@ -89,7 +89,7 @@ function cardOf(node, state) {
     report && reasonsOf(report.notReadyReasons));
 }
 
-/** @param {State} state */
-export function showNodes(state) {
-  fill(part('#nodes'), state.cluster.nodes.map((node) => cardOf(node, state)));
+/** @type {(state: State, stale: boolean) => void} */
+export function showNodes(state, stale) {
+  fill(part('#nodes'), state.cluster.nodes.map((node) => cardOf(node, state, stale)));
 }

@@ -19,7 +19,10 @@ function rowOf(member) {
 
 /** @type {(owners: Owners) => import('./dom.js').Child[]} */
 function bodyOf({ members, unowned }) {
-  if (members.length === 0) return [empty('No Lead group uses this topic.')];
+  // The members of a consumer group own the partitions of the group's topic, not of its input.
+  if (members.length === 0) {
+    return [empty('No member leads this topic. Its consumers are under "Consumer groups".')];
+  }
   return [
     table(['Member', 'Address', 'Owns', 'Standby for'], members.map(rowOf)),
     unowned.length > 0 && make('p.notice.warn', {}, `Unowned: ${ranges(unowned)}`),

@@ -65,6 +65,11 @@ function bodyOf(name, { state, quorum }) {
   ];
 }
 
+/** In a narrow window, the partition is far below the map. */
+export function revealPartition() {
+  part('#partition').scrollIntoView({ block: 'nearest' });
+}
+
 /** @type {(name: string, answer?: Answer<Partition>) => void} Without an answer, it is awaited. */
 export function showPartition(name, answer) {
   const state = answer?.value && STATES[answer.value.state];

@@ -24,9 +24,11 @@ function rowOf(finding) {
       finding.heading && make('p.hint', {}, `troubleshooting.md: ${finding.heading}`)));
 }
 
-/** @param {Finding[]} findings */
-export function showProblems(findings) {
-  fill(part('#problems'), findings.length > 0
-    ? make('ul.card', {}, findings.map(rowOf))
-    : make('p.card.fine', {}, badge('good', 'healthy'), 'All checks pass.'));
+/** @type {(findings: Finding[], stale: boolean) => void} */
+export function showProblems(findings, stale) {
+  const verdict = stale
+    ? [badge('plain', 'unknown'), 'The checks have no current result.']
+    : [badge('good', 'healthy'), 'All checks pass.'];
+  fill(part('#problems'), (stale || findings.length === 0) && make('p.card.verdict', {}, verdict),
+    findings.length > 0 && make('ul.card', {}, findings.map(rowOf)));
 }

@@ -7,12 +7,14 @@ import { storedSize, whole } from './format.js';
 
 const ROWS_MAX = 10;
 
-/** @param {Topic[]} topics */
+/** @param {Topic[]} topics Without any, it is hidden, and the map's legend says why. */
 export function showSizes(topics) {
   const rows = [...topics].sort((a, b) => Number(b.sizeBytes ?? -1) - Number(a.sizeBytes ?? -1))
     .slice(0, ROWS_MAX).map((topic) => [make('bdi.name', {}, topic.name),
       whole(topic.states.length), storedSize(topic.sizeBytes, topic.sizeEstimated)]);
-  fill(part('#sizes'), heading('Topic sizes', make('span.hint', {}, 'per replica')),
-    rows.length > 0 ? table(['Topic', '#Partitions', '#Size'], rows) : empty('No topics.'),
-    topics.length > rows.length && empty(`and ${whole(topics.length - rows.length)} more`));
+  fill(part('#sizes'), rows.length > 0 && [
+    heading('Topic sizes', make('span.hint', {}, 'per replica')),
+    table(['Topic', '#Partitions', '#Size'], rows),
+    topics.length > rows.length && empty(`and ${whole(topics.length - rows.length)} more`),
+  ]);
 }
