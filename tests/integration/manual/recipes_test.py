@@ -22,7 +22,7 @@ QUORUMD, QUORUMCTL = (os.path.abspath(path) for path in sys.argv[1:3])
 SECTIONS = operations_document.sections()
 # A script that stops at a failure, and a terminal, which goes on.
 SHELLS = ["set -euo pipefail", ""]
-READS = ["get", "list", "offsets", "read", "tail", "access list"]
+READS = ["get", "list", "offsets", "read", "tail", "verify", "access list"]
 
 # Notes each step, and each write that succeeds. The step that $FAILS names ends with a code that
 # also means "not found", after $BYTES bytes of its output.
@@ -47,6 +47,7 @@ UPLOAD = SECTIONS["Replace old records with a snapshot of your own"][1].commands
 EXPORT = SECTIONS["Export records"][0].commands
 KCAT, RPK = (block.commands for block in SECTIONS["Import from Kafka or Redpanda"])
 DELETE, UNDELETE = (block.commands for block in SECTIONS["Bring deleted keys back"])
+REWRITE, RESTORE = (block.commands for block in SECTIONS["Repartition or compact a topic"])
 SAVE_ACLS, = (block.commands for block in SECTIONS["Roles"] if "access list" in block.commands)
 
 
@@ -97,6 +98,17 @@ class RecipesTest(unittest.TestCase):
         self.must(SECTIONS["Replace old records with a snapshot of your own"][0].commands)
         self.check(UPLOAD, ["offsets", "jq", "read"])
 
+    def test_repartitioning_stops_after_a_write_that_the_backup_lacks(self):
+        # Another recipe has a topic of that name.
+        rewrite, restore = (recipe.replace("users", "staff") for recipe in (REWRITE, RESTORE))
+        self.must(f"quorumctl topic create staff --partitions=2\n{rewrite}")
+        self.must("quorumctl append staff --key=late acknowledged")
+        for options in SHELLS:
+            self.assertEqual(self.bash(restore, options).stdout, "false\n")
+            self.assertEqual(self.noted("writes"), [])
+        self.must(f"rm -r before after\n{rewrite}")
+        self.assertIn("records 1", self.check(restore, ["verify", "offsets", "jq"]))
+
     def test_export(self):
         self.must("quorumctl topic create users --partitions=3; quorumctl append users --key=k v")
         self.check(EXPORT, ["tail"])
@@ -142,7 +154,7 @@ class RecipesTest(unittest.TestCase):
         saves = rf"\$\(quorumctl (?:{'|'.join(READS)}) |quorumctl (?:{'|'.join(READS)}) [^\n]* >"
         found = [block.commands for blocks in SECTIONS.values() for block in blocks
                  if re.search(saves, block.commands)]
-        self.assertCountEqual(found, [UPLOAD, EXPORT, UNDELETE, SAVE_ACLS])
+        self.assertCountEqual(found, [UPLOAD, EXPORT, UNDELETE, RESTORE, SAVE_ACLS])
 
 
 if __name__ == "__main__":
