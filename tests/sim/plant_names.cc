@@ -132,6 +132,8 @@ constexpr NamedPlant kPlants[] = {
     {"RelayKeepsDuplicateMark", Plant::kRelayKeepsDuplicateMark},
     {"EvictedStampCountsAsNew", Plant::kEvictedStampCountsAsNew},
     {"RetryTakesNewPosition", Plant::kRetryTakesNewPosition},
+    {"OwnerIsJudgedAtWatermark", Plant::kOwnerIsJudgedAtWatermark},
+    {"OwnerIsJudgedBeforeRetry", Plant::kOwnerIsJudgedBeforeRetry},
     {"HistoryLimitIsIgnored", Plant::kHistoryLimitIsIgnored},
     {"HistoryCountsForFold", Plant::kHistoryCountsForFold},
     {"OfferRestartsDeadline", Plant::kOfferRestartsDeadline},

@@ -30,6 +30,8 @@ CallError CommitUnknown(const shard::AppendResult& result, bool deadline_passed)
 std::optional<CallError> RefusalByLog(const shard::AppendResult& result) {
   switch (result.refusal) {
     case shard::AppendRefusal::kNone:
+    // Only a Txn names an owner, and it makes that error itself.
+    case shard::AppendRefusal::kNotOwner:
       return std::nullopt;
     case shard::AppendRefusal::kProducerFenced:
       return CallError(v1::ERROR_REASON_PRODUCER_FENCED,

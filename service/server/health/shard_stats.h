@@ -28,11 +28,11 @@ inline constexpr std::array<raft::RaftError, 11> kRefusals = {
     raft::RaftError::kRequestTimedOut,
 };
 
-inline constexpr std::array<shard::AppendRefusal, 7> kAppendRefusals = {
+inline constexpr std::array<shard::AppendRefusal, 8> kAppendRefusals = {
     shard::AppendRefusal::kProducerFenced,  shard::AppendRefusal::kOutOfOrderSequence,
     shard::AppendRefusal::kUnknownProducer, shard::AppendRefusal::kOffsetMismatch,
-    shard::AppendRefusal::kFilesLost,       shard::AppendRefusal::kStorageFull,
-    shard::AppendRefusal::kRestoring,
+    shard::AppendRefusal::kNotOwner,        shard::AppendRefusal::kFilesLost,
+    shard::AppendRefusal::kStorageFull,     shard::AppendRefusal::kRestoring,
 };
 
 inline constexpr std::array<raft::RoleKind, 6> kRoles = {

@@ -50,6 +50,8 @@ enum class AppendRefusal {
   kUnknownProducer,
   // The condition of the call does not hold. The committed log ends at `committed_end`.
   kOffsetMismatch,
+  // The call's `owner` is not the present binding of its name. `committed_end` is set too.
+  kNotOwner,
   // The leader's disk is full, or a majority of the voters lacks room. This reason does not rest on
   // any record, so the caller learns it at once.
   kStorageFull,
@@ -99,7 +101,8 @@ struct AppendResult {
 //      batch;
 //   3. the leader epoch is `leader_epoch`;
 //   4. the epoch and the sequence number of the producer are the expected ones;
-//   5. `expected_offset` holds.
+//   5. `owner` is still bound;
+//   6. `expected_offset` holds.
 //
 // The call is answered when the batch is committed. If `deadline` passes first, the outcome is
 // kUnknown. If the deadline has passed before the shard takes up the call, the call is refused with
@@ -127,11 +130,14 @@ struct AppendCall {
   bool retry = false;
   // With `retry`: the log was committed up to here before the first attempt.
   OffsetAndEpoch committed_before = {};
-  // The call appends nothing, so the draft needs only its stamp and its count. If the stamp is new,
+  // The call appends nothing, so the draft needs only its stamp and its count. If all checks pass,
   // the leader refuses at once, with neither `error` nor `refusal`.
   bool only_looks_up = false;
   // The batch renews or expires leases, which it also does if it commits after the deadline.
   bool useful_if_late = false;
+  // If present, the batch is appended only while a name is bound to this producer and epoch. Unlike
+  // a stamp, it takes no sequence number.
+  std::optional<BoundProducer> owner = std::nullopt;
 };
 
 // --- InitProducer

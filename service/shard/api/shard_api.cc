@@ -27,6 +27,8 @@ const char* Name(AppendRefusal refusal) {
       return "UNKNOWN_PRODUCER";
     case AppendRefusal::kOffsetMismatch:
       return "OFFSET_MISMATCH";
+    case AppendRefusal::kNotOwner:
+      return "CONDITION_FAILED";
     case AppendRefusal::kFilesLost:
       return "STORAGE_FAILED";
     case AppendRefusal::kStorageFull:

@@ -241,6 +241,9 @@ std::optional<Appends::Judged> Appends::Judge(const HostedReplica& hosted, const
     const std::optional<Offset> rests_on = WhyNotExpected(producers, *call.expected_offset);
     if (rests_on.has_value()) return Mismatch(hosted, *rests_on);
   }
+  if (Planted(Plant::kOwnerIsJudgedBeforeRetry)) {
+    if (auto replaced = JudgeOwner(hosted, call, Offset(0))) return replaced;
+  }
   // Duplicates are looked for before the epoch and the condition are checked. Otherwise the success
   // of the first attempt would make its retry fail.
   if (verdict.has_value() && verdict->kind == ProducerVerdict::Kind::kDuplicate) {
@@ -264,6 +267,9 @@ std::optional<Appends::Judged> Appends::Judge(const HostedReplica& hosted, const
   if (verdict.has_value() && verdict->kind != ProducerVerdict::Kind::kNew) {
     return RefusedBy(hosted, *verdict);
   }
+  // A false condition also tells the producer that the batch itself is not in the log.
+  const Offset new_since = verdict.has_value() ? verdict->rests_on : Offset(0);
+  if (auto replaced = JudgeOwner(hosted, call, new_since)) return replaced;
   if (!call.expected_offset.has_value()) return std::nullopt;
   if (call.same_keys &&
       key_windows_.Holds(hosted.id, {hosted.replica.log().end(), epoch}, call.draft,
@@ -272,8 +278,6 @@ std::optional<Appends::Judged> Appends::Judge(const HostedReplica& hosted, const
   }
   const std::optional<Offset> rests_on = WhyNotExpected(producers, *call.expected_offset);
   if (!rests_on.has_value()) return std::nullopt;
-  // A mismatch also tells the producer that the batch itself is not in the log.
-  const Offset new_since = verdict.has_value() ? verdict->rests_on : Offset(0);
   return Mismatch(hosted, std::max(*rests_on, new_since));
 }
 
@@ -329,6 +333,21 @@ Appends::Judged Appends::RefusedBy(const HostedReplica& hosted, const ProducerVe
 Appends::Judged Appends::Mismatch(const HostedReplica& hosted, Offset rests_on) {
   if (!hosted.replica.is_ready_leader()) rests_on = hosted.replica.log().end();
   return JudgedAt(hosted, rests_on, AppendRefusal::kOffsetMismatch);
+}
+
+// An uncommitted binding counts, because the batch would follow it in the log. Once the binding is
+// committed, no attempt of the batch can follow it in any log.
+std::optional<Appends::Judged> Appends::JudgeOwner(const HostedReplica& hosted,
+                                                   const AppendCall& call, Offset new_since) {
+  if (!call.owner.has_value()) return std::nullopt;
+  const std::optional<Offset> rests_on = hosted.log.derived.producers().WhyNotBound(*call.owner);
+  if (!rests_on.has_value()) return std::nullopt;
+  if (Planted(Plant::kOwnerIsJudgedAtWatermark) && *rests_on > hosted.replica.committed()) {
+    return std::nullopt;
+  }
+  Judged judged = Mismatch(hosted, std::max(*rests_on, new_since));
+  judged.if_committed.refusal = AppendRefusal::kNotOwner;
+  return judged;
 }
 
 // The batch is for an older epoch, and this log lacks it. Another voter may still have it, win the

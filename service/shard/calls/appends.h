@@ -129,6 +129,9 @@ class Appends {
   static Judged Duplicate(const HostedReplica& hosted, const ProducerVerdict& verdict);
   static Judged RefusedBy(const HostedReplica& hosted, const ProducerVerdict& verdict);
   static Judged Mismatch(const HostedReplica& hosted, Offset rests_on);
+  // Absent if the call has no `owner`, or if that is still bound.
+  static std::optional<Judged> JudgeOwner(const HostedReplica& hosted, const AppendCall& call,
+                                          Offset new_since);
   static Judged EpochIsOver(const HostedReplica& hosted, const ProducerVerdict& verdict);
 
   // The replica, if it leads and may take the call. Otherwise `done` has got the refusal.

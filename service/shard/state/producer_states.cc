@@ -108,6 +108,13 @@ std::optional<Offset> ProducerStates::WhyNotExpected(Offset expected) const {
   return end_.offset;
 }
 
+std::optional<Offset> ProducerStates::WhyNotBound(const BoundProducer& owner) const {
+  const ProducerState* producer = Find(owner.id);
+  if (producer == nullptr || producer->name.empty()) return RestsOn(owner.id);
+  if (producer->epoch == owner.epoch) return std::nullopt;
+  return HolderRestsOn(producer->name);
+}
+
 ProducerBinding ProducerStates::NextBinding(const std::string& name, Offset offset,
                                             int64_t generation) const {
   if (Planted(Plant::kRecoveryRepeatsProducerEpochs)) generation = 0;

@@ -90,6 +90,9 @@ class ProducerStates {
   // truncation could still make the condition true.
   std::optional<Offset> WhyNotExpected(Offset expected) const;
 
+  // The same for the condition that a name is bound to `owner` at the end of the log.
+  std::optional<Offset> WhyNotBound(const BoundProducer& owner) const;
+
   // The binding that a control record at `offset` should give to `name`: the same id and the next
   // epoch of `generation`. If the name is not known or has used the last such epoch, it gets a new
   // id.

@@ -5,7 +5,9 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "service/base/check.h"
+#include "service/base/log/control_record.h"
 #include "service/base/plant.h"
 #include "service/base/text/shown.h"
 #include "service/frontend/write/wire_records.h"
@@ -121,23 +123,45 @@ std::optional<CallError> Txn::CheckConditions() const {
     const auto refuse = [&](const char* field, const char* why) {
       return InvalidField(Field("conditions", i, field), why);
     };
-    if (const char* fault = FindKeyFault(condition)) return refuse("key", fault);
+    const char* fault = condition.has_if_owner() ? nullptr : FindKeyFault(condition);
+    if (fault != nullptr) return refuse("key", fault);
     switch (condition.condition_case()) {
-      case Condition::kIfOwner:
       case Condition::CONDITION_NOT_SET:
-        return refuse("condition", "one of if_version, if_value and if_absent is required");
+        return refuse("condition",
+                      "one of if_version, if_value, if_absent and if_owner is required");
       case Condition::kIfVersion:
         if (IsVersion(condition.if_version())) break;
         return refuse("if_version", "must be the version of an entry; use if_absent for a new key");
       case Condition::kIfValue:
       case Condition::kIfBinaryValue:
         if (!condition.if_value().empty() || !condition.if_binary_value().empty()) break;
+        if (condition.has_if_binary_value() && OwnerIndex().has_value()) break;
         return refuse("if_value", "must not be empty; use if_version for an empty value");
       case Condition::kIfAbsent:
-        if (!condition.if_absent()) return refuse("if_absent", "must be true, or left out");
+        if (condition.if_absent()) break;
+        return refuse("if_absent", "must be true, or left out");
+      case Condition::kIfOwner:
+        if (auto error = CheckOwner(i)) return error;
     }
   }
   return std::nullopt;
+}
+
+std::optional<CallError> Txn::CheckOwner(int index) const {
+  const Condition& condition = request_.conditions(index);
+  const auto refuse = [&](const char* field, const char* why) {
+    return InvalidField(Field("conditions", index, field), why);
+  };
+  if (condition.key_kind_case() != Condition::KEY_KIND_NOT_SET) {
+    return refuse("key", "must be left out with if_owner, which is about the whole partition");
+  }
+  if (index != OwnerIndex()) return refuse("if_owner", "a Txn has at most one");
+  const v1::TxnRequest::Owner& owner = condition.if_owner();
+  if (owner.producer_id() < kNamedProducerIds) {
+    return refuse("if_owner.producer_id", "is required, and must be that of a grant or a name");
+  }
+  if (owner.has_producer_epoch() && owner.producer_epoch() >= 0) return std::nullopt;
+  return refuse("if_owner.producer_epoch", "is required, and must be at least 0");
 }
 
 std::optional<CallError> Txn::CheckWrites(const ClientLimits& limits) const {
@@ -184,7 +208,10 @@ std::optional<CallError> Txn::Check(const FoundPartition& partition) const {
       if (!error.has_value()) error = CheckKeyPlace(partition, field, KeyIn(element));
     }
   };
-  check("conditions.key", request_.conditions());
+  for (const Condition& condition : request_.conditions()) {
+    if (error.has_value() || condition.has_if_owner()) continue;
+    error = CheckKeyPlace(partition, "conditions.key", KeyIn(condition));
+  }
   check("puts.key", request_.puts());
   check("deletes.key", request_.deletes());
   return error;
@@ -206,44 +233,78 @@ const std::string* Txn::LockKey() const {
   return std::any_of(request_.puts().begin(), request_.puts().end(), leases_key) ? &key : nullptr;
 }
 
-grpc::Status Txn::OthersWait() const {
-  CallError error(v1::ERROR_REASON_CONDITION_FAILED,
-                  absl::StrCat("others wait for the key \"", text::Shown(*LockKey()),
-                               "\", so nothing was written: call AwaitTurn"));
-  error.With("condition", 0);
-  if (request_.conditions_size() > 1) error.With("false_conditions", "0");
-  return error.ToGrpc();
+std::optional<int> Txn::OwnerIndex() const {
+  for (int i = 0; i < request_.conditions_size(); ++i) {
+    if (request_.conditions(i).has_if_owner()) return i;
+  }
+  return std::nullopt;
 }
 
-grpc::Status Txn::Judge(const KeyTable& table, PartitionId partition) const {
+bool Txn::HasKeyConditions() const {
+  return request_.conditions_size() > (OwnerIndex().has_value() ? 1 : 0);
+}
+
+std::optional<BoundProducer> Txn::Owner() const {
+  const std::optional<int> index = OwnerIndex();
+  if (!index.has_value()) return std::nullopt;
+  const v1::TxnRequest::Owner& owner = request_.conditions(*index).if_owner();
+  return BoundProducer{owner.producer_id(), owner.producer_epoch()};
+}
+
+std::vector<int> Txn::FalseConditions(const KeyTable& table, TopicId topic) const {
+  std::vector<int> false_ones;
   for (int i = 0; i < request_.conditions_size(); ++i) {
     const Condition& condition = request_.conditions(i);
-    const std::optional<RecordView> row = table.Find(KeyIn(condition));
-    if (Holds(condition, row, partition.topic)) continue;
-    const char* why = condition.has_if_version() ? "has another version" : "has another value";
-    if (condition.if_absent() || !row.has_value())
-      why = row.has_value() ? "exists" : "has no value";
-    CallError error(v1::ERROR_REASON_CONDITION_FAILED,
-                    absl::StrCat("the key \"", text::Shown(KeyIn(condition)), "\" ", why,
-                                 ", so nothing was written"));
-    error.With("condition", i);
-    std::string all = absl::StrCat(i);
-    for (int later = i + 1; later < request_.conditions_size(); ++later) {
-      const Condition& other = request_.conditions(later);
-      if (!Holds(other, table.Find(KeyIn(other)), partition.topic))
-        absl::StrAppend(&all, ",", later);
-    }
-    if (request_.conditions_size() > 1) error.With("false_conditions", all);
-    if (!row.has_value()) return error.ToGrpc();
-    v1::KeyEntry entry = EntryMaker{partition, table.leases_keys(),
-                                    row->value->size() <= kDetailBytesMax, request_.binary()}
-                             .Make(*row);
-    if (row->key->size() > kDetailBytesMax) entry.clear_key_kind();
-    google::rpc::Status status = error.With("version", entry.version()).ToRpc();
-    CHECK(status.add_details()->PackFrom(entry));
-    return StatusOf(status);
+    if (condition.has_if_owner()) continue;
+    if (!Holds(condition, table.Find(KeyIn(condition)), topic)) false_ones.push_back(i);
   }
-  return grpc::Status::OK;
+  return false_ones;
+}
+
+CallError Txn::ConditionFailed(std::string message, int index, const std::vector<int>& false_ones,
+                               Offset log_end) const {
+  CallError error(v1::ERROR_REASON_CONDITION_FAILED, std::move(message));
+  error.With("condition", index);
+  if (request_.conditions_size() > 1)
+    error.With("false_conditions", absl::StrJoin(false_ones, ","));
+  if (OwnerIndex().has_value()) error.With("log_end", log_end.value());
+  return error;
+}
+
+grpc::Status Txn::KeyDiffers(const std::vector<int>& false_ones, const KeyTable& table,
+                             PartitionId partition, Offset log_end) const {
+  const Condition& condition = request_.conditions(false_ones.front());
+  const std::optional<RecordView> row = table.Find(KeyIn(condition));
+  const char* why = condition.has_if_version() ? "has another version" : "has another value";
+  if (condition.if_absent() || !row.has_value()) why = row.has_value() ? "exists" : "has no value";
+  CallError error = ConditionFailed(absl::StrCat("the key \"", text::Shown(KeyIn(condition)), "\" ",
+                                                 why, ", so nothing was written"),
+                                    false_ones.front(), false_ones, log_end);
+  if (!row.has_value()) return error.ToGrpc();
+  v1::KeyEntry entry = EntryMaker{partition, table.leases_keys(),
+                                  row->value->size() <= kDetailBytesMax, request_.binary()}
+                           .Make(*row);
+  if (row->key->size() > kDetailBytesMax) entry.clear_key_kind();
+  google::rpc::Status status = error.With("version", entry.version()).ToRpc();
+  CHECK(status.add_details()->PackFrom(entry));
+  return StatusOf(status);
+}
+
+grpc::Status Txn::OthersWait(Offset log_end) const {
+  return ConditionFailed(absl::StrCat("others wait for the key \"", text::Shown(*LockKey()),
+                                      "\", so nothing was written: call AwaitTurn"),
+                         0, {0}, log_end)
+      .ToGrpc();
+}
+
+grpc::Status Txn::NotOwner(std::vector<int> false_ones, Offset log_end) const {
+  const int index = *OwnerIndex();
+  false_ones.insert(std::lower_bound(false_ones.begin(), false_ones.end(), index), index);
+  return ConditionFailed(
+             "the producer of if_owner does not own the partition, so nothing was written: stop "
+             "working on the partition",
+             index, false_ones, log_end)
+      .ToGrpc();
 }
 
 bool Txn::Grows(const KeyTable& table) const {
@@ -257,7 +318,7 @@ std::variant<Txn::Batch, CallError> Txn::Encode(const KeyTable* table,
                                                 const ClientLimits& limits) const {
   Batch batch;
   for (const Condition& condition : request_.conditions()) {
-    batch.checked_keys.push_back(KeyIn(condition));
+    if (!condition.has_if_owner()) batch.checked_keys.push_back(KeyIn(condition));
   }
   RecordsBuilder builder;
   for (const v1::TxnRequest::Put& put : request_.puts()) {

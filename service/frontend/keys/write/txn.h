@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "quorum/v1/key.pb.h"
+#include "service/base/grant.h"
 #include "service/base/log/record_batch.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/keys/table/key_table.h"
@@ -45,10 +46,21 @@ class Txn {
   // The key of the first condition, if that is `if_absent` and the key is put with a TTL. Null for
   // a Txn that acquires no lock.
   const std::string* LockKey() const;
-  // CONDITION_FAILED for the first condition that does not hold; OK if all hold.
-  grpc::Status Judge(const KeyTable& table, PartitionId partition) const;
-  // CONDITION_FAILED for TURN_YIELD, if all conditions hold.
-  grpc::Status OthersWait() const;
+  bool HasKeyConditions() const;
+  // The producer of `if_owner`. A table does not show bindings, so the shard judges it.
+  std::optional<BoundProducer> Owner() const;
+  // The indexes of the conditions on keys that do not hold.
+  std::vector<int> FalseConditions(const KeyTable& table, TopicId topic) const;
+
+  // Each returns CONDITION_FAILED. The log is committed up to `log_end`, and shows the cause below.
+  // For the first of `false_ones`, which must not be empty.
+  grpc::Status KeyDiffers(const std::vector<int>& false_ones, const KeyTable& table,
+                          PartitionId partition, Offset log_end) const;
+  // For TURN_YIELD, if all conditions hold.
+  grpc::Status OthersWait(Offset log_end) const;
+  // For `if_owner`. It is named before any of `false_ones`, because its caller must stop.
+  grpc::Status NotOwner(std::vector<int> false_ones, Offset log_end) const;
+
   // Whether a put has a new key, or a larger value than the table.
   bool Grows(const KeyTable& table) const;
 
@@ -57,7 +69,7 @@ class Txn {
     // The batch is right only while these keys are as in the table.
     std::vector<std::string> checked_keys;
   };
-  // Marks the puts that only renew a row of `table`. Without a table, there must be no condition.
+  // Marks the puts that only renew a row of `table`. Conditions on keys need a table.
   std::variant<Batch, CallError> Encode(const KeyTable* table, const ClientLimits& limits) const;
   // For a batch that was committed at `base`.
   v1::TxnResponse Response(PartitionId partition, OffsetAndEpoch base) const;
@@ -65,7 +77,12 @@ class Txn {
  private:
   // The name of a field of a list's element, as the client has written it.
   std::string Field(const char* list, int index, const char* field) const;
+  // The index of the first `if_owner`.
+  std::optional<int> OwnerIndex() const;
+  CallError ConditionFailed(std::string message, int index, const std::vector<int>& false_ones,
+                            Offset log_end) const;
   std::optional<CallError> CheckConditions() const;
+  std::optional<CallError> CheckOwner(int index) const;
   std::optional<CallError> CheckWrites(const ClientLimits& limits) const;
 
   v1::TxnRequest request_;

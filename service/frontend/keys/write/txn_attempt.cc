@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "service/base/plant.h"
 #include "service/frontend/keys/table/table_read.h"
@@ -23,7 +24,7 @@ namespace {
 //   Append       A commit or an error ends the attempt. If a checked key or the epoch has changed,
 //                nothing was appended, and the attempt catches up.
 //   LookUpStamp  The refusal waits in `verdict_`. If the log has the stamp, an earlier attempt has
-//                committed, and its result is the answer.
+//                committed, and its result is the answer. Otherwise a false `if_owner` is.
 //
 // A write that needs no table begins with Append.
 class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTxn> {
@@ -33,7 +34,7 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
 
   void Start() {
     const bool puts_beside_leases = partition.leases_keys && !txn.request().puts().empty();
-    if (!has_conditions() && !puts_beside_leases) return Append(nullptr);
+    if (!txn.HasKeyConditions() && !puts_beside_leases) return Append(nullptr);
     if (stamp.has_value() && Planted(Plant::kStampIsLookedUpEarly)) return LookUpStamp();
     if (parts_.hints.Find(partition.id).leader == parts_.self.self) return Refresh();
     // A follower must not load a table for nothing.
@@ -42,7 +43,6 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
 
  private:
   const std::string& topic() const { return txn.request().topic(); }
-  bool has_conditions() const { return !txn.request().conditions().empty(); }
   v1::Turn turn() const { return txn.request().turn(); }
   bool IsLate() const { return parts_.clock.Now() >= options.deadline; }
 
@@ -78,7 +78,7 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
     // An append cannot name the position of an empty log.
     if (refreshed.end.epoch == Epoch(0)) return CatchUp();
     const KeyTable& table = *refreshed.table;
-    if (const grpc::Status verdict = Judge(table); !verdict.ok()) {
+    if (const grpc::Status verdict = Judge(table, refreshed.end.offset); !verdict.ok()) {
       const bool proven = refreshed.end.offset >= read_index_.value_or(kOffsetLimit) ||
                           Planted(Plant::kConditionFailsWithoutReadIndex);
       if (!proven) return CatchUp();
@@ -99,11 +99,11 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
     Append(&refreshed);
   }
 
-  grpc::Status Judge(const KeyTable& table) {
-    const grpc::Status verdict = txn.Judge(table, partition.id);
-    const bool yields =
-        verdict.ok() && turn() == v1::TURN_YIELD && turns_.IsPromised(partition.id, *txn.LockKey());
-    return yields ? txn.OthersWait() : verdict;
+  grpc::Status Judge(const KeyTable& table, Offset end) {
+    false_ones_ = txn.FalseConditions(table, partition.id.topic);
+    if (!false_ones_.empty()) return txn.KeyDiffers(false_ones_, table, partition.id, end);
+    const bool yields = turn() == v1::TURN_YIELD && turns_.IsPromised(partition.id, *txn.LockKey());
+    return yields ? txn.OthersWait(end) : grpc::Status::OK;
   }
 
   shard::AppendCall CallWith(BatchDraft draft) const {
@@ -111,6 +111,7 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
     call.partition = partition.id;
     call.draft = std::move(draft);
     call.draft.producer = stamp;
+    call.owner = txn.Owner();
     call.retry = retry;
     call.committed_before = committed_before;
     call.deadline = options.deadline;
@@ -145,6 +146,11 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
       response.set_duplicate(result.duplicate);
       return done(grpc::Status::OK, std::move(response));
     }
+    if (result.refusal == shard::AppendRefusal::kNotOwner) {
+      // The contention no longer matters, and its error would advise a retry.
+      is_contended_ = false;
+      return Refuse(txn.NotOwner(false_ones_, result.committed_end));
+    }
     const bool mismatch = result.refusal == shard::AppendRefusal::kOffsetMismatch;
     if (!mismatch && result.error != raft::RaftError::kFencedLeaderEpoch &&
         result.error != raft::RaftError::kUnknownLeaderEpoch) {
@@ -153,7 +159,7 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
       return unknown ? done(status, {}) : Refuse(status);
     }
     // Only the mark of a renewal was checked. N writers of one key would need N²/2 attempts for it.
-    if (!has_conditions()) return Append(nullptr);
+    if (!txn.HasKeyConditions()) return Append(nullptr);
     is_contended_ |= mismatch;
     // A mismatch comes with the proof of a ReadIndex.
     if (mismatch) {
@@ -188,7 +194,8 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
 
   // The lookup follows the refresh, so it sees each attempt that the table has.
   void RefuseUnlessStored(const grpc::Status& verdict) {
-    if (!stamp.has_value() || Planted(Plant::kStampIsNotLookedUp) ||
+    const bool needs_log = stamp.has_value() || txn.Owner().has_value();
+    if (!needs_log || Planted(Plant::kStampIsNotLookedUp) ||
         Planted(Plant::kStampIsLookedUpEarly)) {
       return Refuse(verdict);
     }
@@ -235,6 +242,8 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
   ClientParts& parts_;
   // The first ReadIndex of this attempt.
   std::optional<Offset> read_index_;
+  // The conditions on keys that were false at the last refresh.
+  std::vector<int> false_ones_;
   // The refusal that waits for the lookup of the stamp.
   grpc::Status verdict_;
   bool is_contended_ = false;

@@ -9,7 +9,7 @@
 //      has the stamp. An earlier attempt may be what has made it false.
 //
 // So no refusal is spurious. With TURN_YIELD, a queue for the key (turns.h) counts as a false
-// condition.
+// condition. The shard judges `if_owner`, at the append or at the lookup of the stamp.
 //
 // Thread: any, one step at a time.
 

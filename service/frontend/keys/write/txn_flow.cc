@@ -32,6 +32,12 @@ bool IsRetryable(const grpc::Status& status, const google::rpc::Status& error) {
          !ErrorInfoOf(error).has_value();
 }
 
+// A version and an owner never return. Any other condition may hold again when a delayed attempt
+// arrives.
+bool StaysFalse(const v1::TxnRequest::Condition& condition) {
+  return condition.has_if_version() || condition.has_if_owner();
+}
+
 // The libraries choose the position by the hash of the whole key. Under the prefix partitioner it
 // may thus be another partition's, and could wrongly prove that the first attempt is not stored.
 OffsetAndEpoch CommittedBefore(const KeyWrite& write, const FoundPartition& partition) {
@@ -261,9 +267,8 @@ class TxnFlow final : public RoutedCall {
     const google::rpc::Status error = RpcStatusOf(status_);
     const bool is_false = HasReason(error, v1::ERROR_REASON_CONDITION_FAILED);
     const int64_t index = MetadataNumber(error, "condition").value_or(-1);
-    // A version never returns. Any other condition may hold again when a delayed attempt arrives.
     if (is_false && index >= 0 && index < request().conditions_size() &&
-        request().conditions(static_cast<int>(index)).has_if_version()) {
+        StaysFalse(request().conditions(static_cast<int>(index)))) {
       return status_;
     }
     const bool is_final = is_false || RefusesProducer(error);

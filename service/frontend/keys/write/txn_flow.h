@@ -2,8 +2,8 @@
 // (docs/internals/keys.md, "Stamps").
 //
 // A write has the stamp of its client, or one of this node. Only a stamped attempt is repeated
-// after an unknown outcome. From then on, the only refusal is
-// a version that has changed. Any other error is reported as unknown.
+// after an unknown outcome. From then on, the only refusals are a version that has changed and an
+// owner that was replaced. Any other error is reported as unknown.
 //
 // Thread: a poller, and then any, one step at a time.
 
