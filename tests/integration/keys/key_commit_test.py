@@ -52,6 +52,30 @@ class CommitTest(KeyCase):
         wait_until("the duplicates are counted",
                    lambda: self.total("quorum_append_duplicates_total") >= before + 3)
 
+    def test_if_owner_fences_a_txn_at_any_node(self):
+        nodes = self.create("owned")
+
+        def take():
+            bound = must(nodes[0].channel, "InitProducer", topic="owned", partition=0, name="owner")
+            return {"if_owner": {"producer_id": bound.producer_id,
+                                 "producer_epoch": bound.producer_epoch}}
+
+        for keys in nodes:
+            owner, new = take(), {"key": f"k{keys.node}", "if_absent": True}
+            fields = new_commit(keys.channel, "owned", conditions=[new, owner],
+                                puts=puts(new["key"]))
+            offset = must(keys.channel, "Commit", **fields).txn.entries[0].offset
+            conflict = keys.call("Txn", conditions=[new, owner], puts=puts("stale"))
+            self.assert_refused(conflict, "CONDITION_FAILED", "exists")
+            self.assertGreater(int(conflict.metadata["log_end"]), offset)
+            take()
+            self.assertTrue(must(keys.channel, "Commit", **fields, retry=True).duplicate)
+            for conditions in ([owner], [new, owner]):
+                fenced = keys.call("Txn", conditions=conditions, puts=puts("stale"))
+                self.assert_refused(fenced, "CONDITION_FAILED", "does not own")
+                self.assertEqual(fenced.metadata["condition"], str(len(conditions) - 1))
+        self.assertIsNone(nodes[0].get("stale"))
+
     def test_a_forwarded_put_arrives_as_a_commit(self):
         home, away, _ = self.create("counted", replicas=1)
         # The node has producer ids afterwards.
