@@ -37,8 +37,6 @@ type Pending struct {
 	// The condition, as in AppendRequest.
 	expected, leaderEpoch *int64
 	sameKeys              bool
-	// Whether the caller tries again after a conflict, which therefore does not stop the writer.
-	retriesConflict bool
 	// The part of the buffer that the append holds.
 	share int64
 	// Whether Flush must report a failure.
@@ -219,12 +217,15 @@ func (b *buffer) flush(ctx context.Context) error { return b.report(ctx, b.await
 
 func (b *buffer) close(ctx context.Context) error { return b.report(ctx, b.drain) }
 
-func (b *buffer) awaitOpen(ctx context.Context) error {
+func (b *buffer) openAppends() []*Pending {
 	b.mutex.Lock()
-	open := slices.Collect(maps.Keys(b.open))
-	b.mutex.Unlock()
+	defer b.mutex.Unlock()
+	return slices.Collect(maps.Keys(b.open))
+}
+
+func (b *buffer) awaitOpen(ctx context.Context) error {
 	var failed error
-	for _, p := range open {
+	for _, p := range b.openAppends() {
 		if !p.await(ctx) {
 			return interrupted(ctx, nil).with(ErrUnknown).during("flush")
 		}

@@ -24,6 +24,9 @@ const (
 	// After one vain wait for a stamp, leases and lock releases do not wait for so long. Otherwise
 	// the waits of a loop that renews several keys would add up to their TTL.
 	stampShortageTime = 30 * time.Second
+	// After UNIMPLEMENTED, writes skip Commit for so long. A caller that may write only a prefix
+	// always gets that answer. The time is short, because a stamp gives more writes a certain outcome.
+	unservedTime = 10 * time.Second
 
 	errConditionFailed = reasonError("CONDITION_FAILED")
 )
@@ -68,6 +71,8 @@ type stampSlots struct {
 	topic atomic.Pointer[keyTopic]
 	// When a lease last waited in vain, or nil.
 	shortageAt atomic.Pointer[time.Time]
+	// When Commit was last answered with UNIMPLEMENTED, or nil.
+	unservedAt atomic.Pointer[time.Time]
 
 	mutex sync.Mutex
 	// Each with its next counter as the epoch. The last one is taken first, so that few stay in use.
@@ -106,6 +111,11 @@ func (kv *KV) write(ctx context.Context, txn Txn, topicID *uint64) ([]KeyEntry, 
 	if failure != nil {
 		return nil, failure
 	}
+	return kv.send(ctx, w, txn)
+}
+
+// send takes the write that newWrite has made of the Txn.
+func (kv *KV) send(ctx context.Context, w *keyWrite, txn Txn) ([]KeyEntry, *Error) {
 	ctx, release := kv.client.limit(ctx)
 	defer release()
 	w.route.hint = kv.leaderHint(firstKey(w.request.Txn))
@@ -116,7 +126,7 @@ func (kv *KV) write(ctx context.Context, txn Txn, topicID *uint64) ([]KeyEntry, 
 	}
 	answer, failure := w.commit(ctx, ttl)
 	if w.unstampable && ctx.Err() == nil {
-		w.request.Txn.TopicId = topicID
+		w.request.Txn.TopicId = w.pinnedID
 		answer, failure = w.sendPlain(ctx, plainTimeout)
 	}
 	var entries []KeyEntry
@@ -146,6 +156,8 @@ type keyWrite struct {
 	// A lock's own limit for an attempt, or nil.
 	attemptTime func(failures int) time.Duration
 	attempts    int
+	// Nil unless the write is that of a shard.
+	shard *Shard
 }
 
 func (kv *KV) newWrite(txn Txn, topicID *uint64) (*keyWrite, *Error) {
@@ -159,12 +171,12 @@ func (kv *KV) newWrite(txn Txn, topicID *uint64) (*keyWrite, *Error) {
 
 // sendPlain repeats a Txn only while it is refused.
 func (w *keyWrite) sendPlain(ctx context.Context, timeout time.Duration) (*pb.TxnResponse, *Error) {
-	c, request := w.client, w.request.Txn
-	request.Timeout = durationpb.New(timeout)
+	c := w.client
+	w.request.Txn.Timeout = durationpb.New(timeout)
 	// A transfer must stay at its node, because it cannot be repeated.
 	w.route.pace.moves = 1
 	return retryLoop(ctx, c, func(ctx context.Context) (*pb.TxnResponse, *Error, bool) {
-		answer, failure, again := c.writeOnce(ctx, &w.route, timeout+answerGrace, c.keys.Txn, request)
+		answer, failure, again := w.sendOnce(ctx, timeout+answerGrace, c.keys.Txn)
 		return answer, failure, again && failure.outcome == ErrRefused
 	})
 }
@@ -201,9 +213,17 @@ func (w *keyWrite) commit(ctx context.Context, ttl time.Duration) (*pb.TxnRespon
 	slots, _ := w.client.stampSlots.LoadOrStore(
 		w.request.Txn.Topic, &stampSlots{busy: make(chan struct{}, stampSlotsMax)})
 	w.slots, w.timeout = slots.(*stampSlots), keyAttemptTimeout
+	if at := w.slots.unservedAt.Load(); at != nil && time.Since(*at) < unservedTime {
+		w.unstampable = true
+		// A caller sees this error only if the context has ended.
+		return nil, interrupted(ctx, nil).with(ErrRefused)
+	}
 	wait := time.Duration(math.MaxInt64)
 	if ttl > 0 {
 		wait = w.slots.leaseWait(ctx, ttl)
+	} else if w.shard != nil {
+		// Its call may have no limit, and an owner must be able to write without the controller.
+		wait = defaultTimeout / 2
 	}
 	w.stampBy = time.Now().Add(wait)
 	defer func() {
@@ -267,6 +287,10 @@ func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) 
 		// No attempt can lie below this write, so a full producer table can still judge a retry.
 		last := topic.lastWrite(txn)
 		w.request.CommittedOffset, w.request.CommittedEpoch = last.GetOffset(), last.GetLeaderEpoch()
+		if w.shard != nil {
+			known := w.shard.committedRecord()
+			w.request.CommittedOffset, w.request.CommittedEpoch = known.Offset, known.Epoch
+		}
 	}
 	limit := w.timeout + answerGrace
 	if w.attemptTime != nil {
@@ -274,7 +298,7 @@ func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) 
 		limit, w.route.pace = w.attemptTime(w.attempts), pace{}
 	}
 	w.attempts++
-	answer, failure, again := w.client.writeOnce(ctx, &w.route, limit, w.call, txn)
+	answer, failure, again := w.sendOnce(ctx, limit, w.call)
 	w.timeout = nextKeyTimeout(w.timeout, failure)
 	if entries := answer.GetEntries(); len(entries) > 0 {
 		topic.written.Store(entries[0].GetPartition(), entries[0])
@@ -287,6 +311,7 @@ func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) 
 		return nil, failure.with(ErrUnknown), again && failure.Metadata["final"] != "true"
 	case failure.Code == codes.Unimplemented:
 		w.unstampable = true
+		w.slots.unservedAt.Store(new(time.Now()))
 	case failure.Is(ErrFenced), failure.Reason == "OUT_OF_ORDER_SEQUENCE",
 		failure.Reason == "UNKNOWN_PRODUCER":
 		w.request.Producer, again = nil, true
@@ -315,11 +340,23 @@ func (w *keyWrite) call(
 	return answer.GetTxn(), err
 }
 
+type txnCall = func(context.Context, *pb.TxnRequest, ...grpc.CallOption) (*pb.TxnResponse, error)
+
+// sendOnce makes one attempt. A shard's write waits and warns as its appends do.
+func (w *keyWrite) sendOnce(
+	ctx context.Context, limit time.Duration, call txnCall,
+) (_ *pb.TxnResponse, _ *Error, again bool) {
+	answer, failure, again := w.client.writeOnce(ctx, &w.route, limit, call, w.request.Txn)
+	if w.shard != nil && failure != nil {
+		again = again || renewable(failure, false, true)
+		w.shard.writer.buffer.obstacles.note(w, w.shard.writer.at, failure)
+	}
+	return answer, failure, again
+}
+
 // writeOnce is like invokeOnce, and its error has the outcome of this attempt.
 func (c *Client) writeOnce(
-	ctx context.Context, w *routeOptions, limit time.Duration,
-	call func(context.Context, *pb.TxnRequest, ...grpc.CallOption) (*pb.TxnResponse, error),
-	request *pb.TxnRequest,
+	ctx context.Context, w *routeOptions, limit time.Duration, call txnCall, request *pb.TxnRequest,
 ) (_ *pb.TxnResponse, _ *Error, again bool) {
 	var node peer.Peer
 	answer, failure, again := invokeOnce(ctx, c, w, limit, call, request, grpc.Peer(&node))

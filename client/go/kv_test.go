@@ -38,10 +38,9 @@ func (c keyCall) answer(answers ...any) {
 	synctest.Wait()
 }
 
-// keyPuppet returns a KV whose node shows each call about keys to the test.
-func keyPuppet(t *testing.T, options ...grpc.DialOption) (*KV, chan keyCall) {
-	calls := make(chan keyCall, 999)
-	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
+// showingKeyCalls makes a node show each call about keys to the test.
+func showingKeyCalls(calls chan<- keyCall) grpc.ServerOption {
+	return grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		method, _ := grpc.MethodFromServerStream(stream)
 		pair := map[string][]proto.Message{
 			pb.KeyService_Get_FullMethodName:       {&pb.GetKeyRequest{}, &pb.GetKeyResponse{}},
@@ -70,7 +69,13 @@ func keyPuppet(t *testing.T, options ...grpc.DialOption) (*KV, chan keyCall) {
 			}
 		}
 		return nil
-	}))
+	})
+}
+
+// keyPuppet returns a KV with such a node.
+func keyPuppet(t *testing.T, options ...grpc.DialOption) (*KV, chan keyCall) {
+	calls := make(chan keyCall, 999)
+	server := grpc.NewServer(showingKeyCalls(calls))
 	pb.RegisterLogServiceServer(server, &scriptedLog{})
 	pb.RegisterAdminServiceServer(server, scriptedAdmin{})
 	nodes := network{}.serve(t, "first:1", server)
@@ -136,8 +141,8 @@ func TestTheAttemptsAndOutcomeOfAWriteOfKeys(t *testing.T) {
 		"fenced in doubt":     {[]any{connectionLost, fenced}, "1/0 1/0+ 1/1", ErrUnknown},
 		"restored":            {[]any{topicRestored, commitDone}, "1/0 1/0 1/1", nil},
 		"restored in doubt":   {[]any{connectionLost, topicRestored}, "1/0 1/0+ 1/1", ErrUnknown},
-		"no Commit":           {[]any{unserved, throttled, txnDone}, "1/0 plain plain 1/1", nil},
-		"no Commit, and lost": {[]any{unserved, connectionLost}, "1/0 plain 1/1", ErrUnknown},
+		"no Commit":           {[]any{unserved, throttled, txnDone}, "1/0 plain plain plain", nil},
+		"no Commit, and lost": {[]any{unserved, connectionLost}, "1/0 plain plain", ErrUnknown},
 		"no Commit in doubt":  {[]any{connectionLost, unserved}, "1/0 1/0+ 1/1", ErrUnknown},
 		"malformed":           {[]any{""}, "1/0 1/1", ErrUnknown},
 	} {
@@ -149,7 +154,9 @@ func TestTheAttemptsAndOutcomeOfAWriteOfKeys(t *testing.T) {
 					done := inBackground(func() error { return errorIn(kv.Put(t.Context(), "k", nil, nil)) })
 					for _, answer := range answers {
 						call := <-calls
-						stamps = append(stamps, call.stamp())
+						if stamps = append(stamps, call.stamp()); answer == commitDone && call.stamp() == "plain" {
+							answer = txnDone
+						}
 						call.answer(answer)
 					}
 					return <-done
@@ -160,6 +167,30 @@ func TestTheAttemptsAndOutcomeOfAWriteOfKeys(t *testing.T) {
 			}))
 		}
 	}
+}
+
+func TestWritesTryCommitAgainAfterAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kv, calls := keyPuppet(t)
+		write := func(answers ...any) (stamps string) {
+			done := inBackground(func() error { return kv.Delete(t.Context(), "k", nil) })
+			for _, answer := range answers {
+				call := <-calls
+				stamps += call.stamp() + " "
+				call.answer(answer)
+			}
+			expectError(t, <-done, nil)
+			return stamps
+		}
+		expectEqual(t, write(status.Error(codes.Unimplemented, ""), txnDone), "1/0 plain ")
+		time.Sleep(unservedTime - time.Millisecond)
+		expectEqual(t, write(txnDone), "plain ")
+		over, cancel := context.WithCancel(t.Context())
+		cancel()
+		expectError(t, kv.Delete(over, "k", nil), ErrRefused, context.Canceled)
+		time.Sleep(time.Millisecond)
+		expectEqual(t, write(commitDone), "1/1 ")
+	})
 }
 
 func TestAWriteOfKeysThatRunsOutOfTime(t *testing.T) {

@@ -84,7 +84,12 @@ func (scriptedAdmin) DescribeTopic(
 }
 
 func plainServer(log *scriptedLog, nodes ...*pb.DescribeClusterResponse_Node) *grpc.Server {
-	server := grpc.NewServer()
+	return withPlainServices(grpc.NewServer(), log, nodes...)
+}
+
+func withPlainServices(
+	server *grpc.Server, log *scriptedLog, nodes ...*pb.DescribeClusterResponse_Node,
+) *grpc.Server {
 	pb.RegisterLogServiceServer(server, log)
 	pb.RegisterAdminServiceServer(server, scriptedAdmin{nodes: nodes})
 	healthpb.RegisterHealthServer(server, healthOf(healthpb.HealthCheckResponse_SERVING))

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 )
 
 // Shard is a partition that this copy owns, for one call of the function of [Client.Lead]. Its
@@ -21,9 +23,11 @@ type Shard struct {
 	writer *Writer
 	table  *Table
 	token  Token
-	lease  *atomic.Pointer[time.Time]
-	life   context.Context
-	end    context.CancelCauseFunc
+	// The grant's producer.
+	owner *pb.TxnRequest_Owner
+	lease *atomic.Pointer[time.Time]
+	life  context.Context
+	end   context.CancelCauseFunc
 	// The topic's lead.timeout.ms at the grant.
 	timeout time.Duration
 	// Set by a consumer that has stored a batch. The partition's backoff then begins again.

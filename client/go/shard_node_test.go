@@ -1,13 +1,15 @@
 package quorum_test
 
-// A shard's compare-and-set beside other writers, on a real node.
+// A shard's Txn and compare-and-set beside other writers, on a real node.
 
 import (
 	"context"
 	"errors"
+	"reflect"
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	quorum "github.com/quorum-log/quorum/client/go"
 	"github.com/quorum-log/quorum/client/go/quorumtest"
@@ -15,8 +17,14 @@ import (
 
 // ownedShard runs the test while a member owns the only partition of the topic "t".
 func ownedShard(t *testing.T, test func(*quorum.Client, *quorum.Shard)) {
+	ownedShardWith(t, compacted, test)
+}
+
+func ownedShardWith(
+	t *testing.T, config map[string]string, test func(*quorum.Client, *quorum.Shard),
+) {
 	client := quorumtest.Start(t).Connect(t)
-	check(client.CreateTopic(t.Context(), "t", &quorum.TopicOptions{Config: compacted}))
+	check(client.CreateTopic(t.Context(), "t", &quorum.TopicOptions{Config: config}))
 	ctx, stop := context.WithCancel(t.Context())
 	options := &quorum.LeadOptions{Producer: quorum.ProducerOptions{StopAtFailure: true}}
 	check(client.LeadWith(ctx, "t", options, func(_ context.Context, shard *quorum.Shard) error {
@@ -85,5 +93,34 @@ func TestTheCompareAndSetOfAReplacedOwnerIsFenced(t *testing.T) {
 		if got := must(client.Get(t.Context(), "t", "k", nil)).Value; got != nil {
 			t.Errorf("got %s", got)
 		}
+	})
+}
+
+func TestAShardWritesSeveralKeysAndLeases(t *testing.T) {
+	config := map[string]string{
+		"cleanup.policy": "compact", "key.partitioner": "murmur2", "key.leases": "true"}
+	ownedShardWith(t, config, func(client *quorum.Client, shard *quorum.Shard) {
+		ctx, kv := t.Context(), client.KV("t")
+		child := must(kv.Put(ctx, "child", []byte("1"), nil))
+		txn := quorum.Txn{Conditions: []quorum.Condition{{Key: "child", IfVersion: child.Version}},
+			Puts:    []quorum.Put{{Key: "parent"}, {Key: "lease", Value: []byte("v"), TTL: time.Hour}},
+			Deletes: []string{"child", "absent"}}
+		must(shard.Txn(ctx, txn))
+		want := map[string][]byte{"parent": {}, "lease": []byte("v")}
+		read := must(client.Table(ctx, "t", 0, nil))
+		defer read.Close()
+		for _, table := range []*quorum.Table{shard.Table(), read} {
+			if rows := table.State().Rows; !reflect.DeepEqual(rows, want) {
+				t.Errorf("got %q", rows)
+			}
+		}
+
+		must(kv.Put(ctx, "child", []byte("2"), nil))
+		_, err := shard.Txn(ctx, txn)
+		expect(t, err, quorum.ErrRefused, quorum.ErrConflict)
+		if value, _ := shard.Table().Get("child"); string(value) != "2" {
+			t.Errorf("after the conflict, the table has %q", value)
+		}
+		must(shard.CompareAndDelete(ctx, "parent", []byte{}))
 	})
 }

@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
 	"sync/atomic"
@@ -95,12 +94,11 @@ type (
 
 // stage is a client with two nodes, whose streams of Lead and TailMany are puppets.
 type stage struct {
-	client  *Client
-	leads   chan *leadPuppet
-	manys   chan *manyPuppet
-	batches seen
-	// The condition of each batch that has one, as "OFFSET@EPOCH".
-	conditions seen
+	client   *Client
+	leads    chan *leadPuppet
+	manys    chan *manyPuppet
+	batches  seen
+	keyCalls chan keyCall
 	// The outcome of all appends.
 	verdict func() error
 	// The leader epoch of all commits.
@@ -131,15 +129,10 @@ func (n stageNode) WatchOwners(
 
 func newStage(t *testing.T) *stage {
 	s := &stage{leads: make(chan *leadPuppet, 100), manys: make(chan *manyPuppet, 100),
-		verdict: func() error { return nil }}
+		keyCalls: make(chan keyCall, 100), verdict: func() error { return nil }}
 	nodes := network{}
 	for _, name := range []string{"first:1", "second:1"} {
-		log := judging(&s.batches, func(_ context.Context, entry *batchEntry) error {
-			if entry.SameKeys {
-				s.conditions.add(fmt.Sprintf("%d@%d", entry.GetExpectedOffset(), entry.GetLeaderEpoch()))
-			}
-			return s.verdict()
-		})
+		log := judging(&s.batches, func(context.Context, *batchEntry) error { return s.verdict() })
 		judge := log.batch
 		log.end = 20
 		log.batch = func(ctx context.Context, r *pb.AppendBatchRequest) (*pb.AppendBatchResponse, error) {
@@ -152,7 +145,7 @@ func newStage(t *testing.T) *stage {
 		log.many = func(stream pb.LogService_TailManyServer) error {
 			return (&manyPuppet{t: t, node: name, stream: stream}).serve(s.manys)
 		}
-		server := plainServer(log)
+		server := withPlainServices(grpc.NewServer(showingKeyCalls(s.keyCalls)), log)
 		pb.RegisterLeadServiceServer(server, stageNode{stage: s, t: t, name: name})
 		nodes.serve(t, name, server)
 	}

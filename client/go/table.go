@@ -23,8 +23,7 @@ type TableOptions struct {
 	// table shows the record's whole batch by then. OnChange runs on the table's goroutine, so it
 	// must not call Sync, WaitFor or a Close. A panic in it ends the process.
 	OnChange func(key string, value []byte)
-	// Keep chooses the keys of the table. By default it has all. [Shard.CompareAndSet] calls it
-	// too, on its caller's goroutine.
+	// Keep chooses the keys of the table. By default it has all.
 	Keep func(key string) bool
 	// BytesMax limits the memory of the rows, 4 GiB by default. A snapshot that is being loaded may
 	// take as much again.
@@ -155,15 +154,6 @@ func (t *Table) Get(key string) ([]byte, bool) {
 	return value, found
 }
 
-// row returns the value of a key, or nil, together with the position of the rows.
-func (t *Table) row(key string) ([]byte, Position) {
-	t.mutex.RLock()
-	defer t.mutex.RUnlock()
-	return t.shown.Rows[key], t.shown.Position
-}
-
-func (t *Table) keeps(key string) bool { return t.options.Keep == nil || t.options.Keep(key) }
-
 // Len returns the number of keys.
 func (t *Table) Len() int {
 	t.mutex.RLock()
@@ -236,7 +226,7 @@ func (t *Table) fail(failure *Error) {
 
 func (t *Table) entry(entry Entry) error {
 	key := string(entry.Key)
-	if entry.Key == nil || !t.keeps(key) {
+	if entry.Key == nil || t.options.Keep != nil && !t.options.Keep(key) {
 		return nil
 	}
 	if t.loading == nil {

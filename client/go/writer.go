@@ -142,6 +142,28 @@ func (w *Writer) enqueue(ctx context.Context, p *Pending, records []Record) *Pen
 	return p
 }
 
+// awaitEarlier waits for the outcomes of the open appends. It returns the error that an append
+// would get then, and unlike a flush leaves a failed Send unreported.
+func (w *Writer) awaitEarlier(ctx context.Context) *Error {
+	b := w.buffer
+	for _, p := range b.openAppends() {
+		p.await(ctx)
+	}
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	switch {
+	case w.ended != nil:
+		return w.ended
+	case b.life.Err() != nil:
+		return interrupted(b.life, nil)
+	case ctx.Err() != nil:
+		return interrupted(ctx, w.lastFailure)
+	case b.closed:
+		return &Error{Code: codes.Canceled, cause: ErrClosed}
+	}
+	return nil
+}
+
 // fill refuses records that would spoil a whole request. The node judges all others.
 func (p *Pending) fill(records []Record) *Error {
 	if len(records) == 0 {
@@ -206,7 +228,7 @@ func (w *Writer) fail(appends []*Pending, failure *Error) {
 // endsAt reports whether no append may commit behind this failed one. After the buffer's life none
 // can, and each must fail with the cause of that end.
 func (w *Writer) endsAt(p *Pending, failure *Error) bool {
-	if w.buffer.life.Err() != nil || p.retriesConflict && failure.cause == ErrConflict {
+	if w.buffer.life.Err() != nil {
 		return false
 	}
 	return w.buffer.options.StopAtFailure || w.named && p.async
