@@ -79,13 +79,11 @@ public final class Keys {
     }
   }
 
-  /** This also works without `binary`, when a node uses the text fields for all valid UTF-8. */
   private void apply(KeyEntry entry) {
-    ByteString key = entry.hasKey() ? entry.getKeyBytes() : entry.getBinaryKey();
     if (entry.getDeleted()) {
-      rows.remove(key);
+      rows.remove(entry.getBinaryKey());
     } else {
-      rows.put(key, entry.hasValue() ? entry.getValueBytes() : entry.getBinaryValue());
+      rows.put(entry.getBinaryKey(), entry.getBinaryValue());
     }
   }
 
