@@ -3,6 +3,7 @@ package io.quorum.client;
 import com.google.protobuf.ByteString;
 import io.quorum.client.internal.Checks;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 
 /**
@@ -38,17 +39,26 @@ public interface Shard extends Writer {
   }
 
   /**
-   * Sets a key if it still has the value {@code old}, and if this member still owns the shard. A
+   * Acts like {@link KV#txn} on the shard's partition, and commits only if this member still owns
+   * the shard. It follows the earlier appends, and returns once the table shows its writes. The
+   * fence counts among the 128 conditions and writes. The topic must be compacted, and fit the
+   * nodes' {@code --table-memory}.
+   *
+   * @throws ConflictException if a condition was false, so that nothing was written. The table
+   *     shows why, so decide again. The shard lives, even with {@code stopAtFailure}.
+   * @throws FencedException if nothing was written, because the shard is lost
+   * @throws UnknownOutcomeException if the Txn may still commit; the shard is then lost
+   */
+  List<KV.Entry> txn(Txn txn);
+
+  /**
+   * Sets a key if it still has the value {@code old}. This is a {@link #txn}, with its outcomes. A
    * value that has changed and changed back passes. Elections and writes of other keys cause no
-   * conflict. A conflict does not end the shard, even with {@code stopAtFailure}.
+   * conflict.
    *
    * @param old the result of {@code table().get(key)}, which is empty if the key is absent
-   * @param also further records with keys for the same batch. The call waits while others write
-   *     these keys, so they should belong to the owner.
-   * @throws ConflictException if nothing was written; the table has the other value, so decide
-   *     again
-   * @throws UnknownOutcomeException if the update may still commit; the shard is then lost
-   * @throws IllegalStateException if the member has the option {@code noTable}
+   * @param also further writes of the Txn, without conditions. Each needs a key, and can have no
+   *     headers and no timestamp.
    */
   Committed compareAndSet(
       ByteString key, Optional<ByteString> old, ByteString value, NewRecord... also);

@@ -43,7 +43,7 @@ class ControlPlaneTest extends DevNodeFixture {
   }
 
   @Test
-  void busyPartitionCausesNoConflict() throws Exception {
+  void busyKeyOfAlsoCausesNoConflict() throws Exception {
     create(1, "murmur2");
     Shard shard = own();
     var done = new AtomicBoolean();
@@ -57,7 +57,7 @@ class ControlPlaneTest extends DevNodeFixture {
     try {
       shard.compareAndSet("n", Optional.empty(), "0");
       for (int i = 0; i < 50; i++) {
-        shard.compareAndSet("n", value("" + i), "" + (i + 1));
+        shard.compareAndSet("n", value("" + i), "" + (i + 1), NewRecord.of("noise", "mine"));
       }
     } finally {
       done.set(true);
@@ -67,10 +67,24 @@ class ControlPlaneTest extends DevNodeFixture {
     assertEquals(
         List.of(Optional.empty(), value("mine")),
         List.of(shard.table().get("n"), shard.table().get("noise")));
-    var keyless = NewRecord.ofValue(ByteString.EMPTY);
-    assertThrows(
-        IllegalArgumentException.class,
-        () -> shard.compareAndSet("n", Optional.empty(), "", keyless));
+    shard.compareAndSet("n", Optional.empty(), "");
+    shard.compareAndSet("n", value(""), "was empty");
+  }
+
+  @Test
+  void txnWritesParentAndChildOnlyIfBothAreUnchanged() throws Exception {
+    create(1, "prefix");
+    Shard shard = own();
+    KV kv = client.kv(topic);
+    String stale = kv.put("acme/child", "1").version();
+    String current = kv.put("acme/child", "2").version();
+    var write = Txn.builder().ifAbsent("acme").put("acme", "ready").put("acme/child", "3");
+    Txn late = Txn.builder().ifVersion("acme/child", stale).put("acme/child", "0").build();
+    assertThrows(ConflictException.class, () -> shard.txn(late));
+    assertEquals(value("2"), shard.table().get("acme/child"));
+    List<KV.Entry> entries = shard.txn(write.ifVersion("acme/child", current).build());
+    assertEquals(List.of(kv.get("acme").get(), kv.get("acme/child").get()), entries);
+    assertEquals(value("3"), shard.table().get("acme/child"));
   }
 
   @Test

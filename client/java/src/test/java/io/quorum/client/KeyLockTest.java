@@ -145,7 +145,7 @@ class KeyLockTest extends KeysFixture {
     leave.complete(true);
     var release = keys.commits.take();
     assertTrue(release.request().getTxn().getTimeout().getSeconds() < 3);
-    release.reply(CommitResponse.getDefaultInstance());
+    release.reply(CommitResponse.newBuilder().setTxn(written(6)).build());
     call.get();
   }
 

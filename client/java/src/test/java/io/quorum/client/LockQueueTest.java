@@ -69,7 +69,7 @@ class LockQueueTest extends KeysFixture {
       attempt = expect(Turn.TURN_TAKE);
     }
     attempt.reply(written(5));
-    keys.commits.take().reply(CommitResponse.getDefaultInstance());
+    keys.commits.take().reply(CommitResponse.newBuilder().setTxn(written(6)).build());
     call.get();
     for (var wait : keys.turns) {
       assertTrue(waitedMs(wait) + millis(wait.request().getTimeout()) < 2000);
@@ -136,7 +136,7 @@ class LockQueueTest extends KeysFixture {
     expect(turn).reply(written(5));
     var release = keys.commits.take();
     assertEquals(Turn.TURN_UNSPECIFIED, release.request().getTxn().getTurn());
-    release.reply(CommitResponse.getDefaultInstance());
+    release.reply(CommitResponse.newBuilder().setTxn(written(6)).build());
     call.get();
   }
 

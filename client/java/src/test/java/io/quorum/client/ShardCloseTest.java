@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.grpc.Status;
+import io.quorum.v1.CommitResponse;
 import io.quorum.v1.LeadResponse;
 import java.io.IOException;
 import java.time.Duration;
@@ -21,12 +22,15 @@ import org.junit.jupiter.api.Test;
 
 /** What the close of a client does to the sends of its shards. The group's timeout is 600 s. */
 class ShardCloseTest {
+  private static final Txn PUT = Txn.builder().put("k", "v").build();
+
+  private final ScriptedKeys keys = new ScriptedKeys();
   private ScriptedNode node;
   private QuorumClient client;
 
   @BeforeEach
   void connect() throws IOException {
-    node = new ScriptedNode();
+    node = new ScriptedNode(1, keys);
     node.answersLeave = false;
     client = QuorumClient.builder(node.address()).timeout(Duration.ofSeconds(10)).connect();
   }
@@ -113,6 +117,30 @@ class ShardCloseTest {
     var unused = send(own(), "a");
     node.expect("9/0/0 [a]");
     failure(UnknownOutcomeException.class, CompletableFuture.runAsync(client::close));
+  }
+
+  @Test
+  void closeWaitsForTxnAndRefusesLaterOnes() throws Exception {
+    var granted = new CompletableFuture<Shard>();
+    lead(granted::complete);
+    Shard shard = granted.get();
+    var txn = ScriptedKeys.start(() -> shard.txn(PUT));
+    var commit = keys.commits.take();
+    var closed = CompletableFuture.runAsync(client::close);
+    assertThrows(TimeoutException.class, () -> closed.get(300, MILLISECONDS));
+    commit.reply(CommitResponse.newBuilder().setTxn(ScriptedKeys.written(5)).build());
+    assertEquals(5, txn.get().get(0).token().offset());
+    closed.get();
+    assertThrows(RefusedException.class, () -> shard.txn(PUT));
+  }
+
+  @Test
+  void closeGivesUpOpenTxnAfterTimeoutOfClient() throws Exception {
+    var failed = new CompletableFuture<QuorumException>();
+    lead(shard -> failed.complete(assertThrows(QuorumException.class, () -> shard.txn(PUT))));
+    keys.commits.take();
+    client.close();
+    assertInstanceOf(UnknownOutcomeException.class, failed.get());
   }
 
   private void lead(ShardFunction function) {

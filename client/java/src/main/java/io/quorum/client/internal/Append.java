@@ -8,7 +8,12 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** One call of a {@link Writer}. A user's thread makes it, and hands it to the loop. */
-final class Append {
+final class Append extends AppendBuffer.Entry {
+  // The memory of the objects around an append, each record and each header.
+  private static final int APPEND_OVERHEAD = 500;
+  private static final int RECORD_OVERHEAD = 150;
+  private static final int HEADER_OVERHEAD = 100;
+
   final List<Record> records;
   final int bytes;
   final @Nullable Condition condition;
@@ -45,6 +50,7 @@ final class Append {
       boolean awaited,
       long timeoutMs,
       Consumer<Append> onDecided) {
+    super(memory(records, bytes));
     this.records = records;
     this.bytes = bytes;
     this.condition = condition;
@@ -53,6 +59,14 @@ final class Append {
     deadline = Time.now() + timeoutMs;
     lastSendAt = deadline - Math.min(200, timeoutMs / 2);
     timer = loop.newTimer();
+  }
+
+  private static long memory(List<Record> records, int bytes) {
+    long memory = (long) bytes + APPEND_OVERHEAD;
+    for (Record record : records) {
+      memory += RECORD_OVERHEAD + (long) HEADER_OVERHEAD * record.getHeadersCount();
+    }
+    return memory;
   }
 
   static long bytesOf(List<Append> batch) {

@@ -10,9 +10,7 @@ import java.lang.System.Logger.Level;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
@@ -20,11 +18,19 @@ import org.jspecify.annotations.Nullable;
 
 /** Bounds the appends of a producer or shard that have no outcome. Any thread may call this. */
 final class AppendBuffer {
-  // The memory of the objects around an append, each record and each header.
-  private static final int APPEND_OVERHEAD = 500;
-  private static final int RECORD_OVERHEAD = 150;
-  private static final int HEADER_OVERHEAD = 100;
   private static final long UNHEARD_MS = 1000;
+
+  /** A write without an outcome. The buffer's lock guards its links. */
+  static class Entry {
+    private final long memory;
+    private long number;
+    private Entry older = this;
+    private Entry newer = this;
+
+    Entry(long memory) {
+      this.memory = memory;
+    }
+  }
 
   private record FailedSend(
       SendFuture future, TopicPartition place, QuorumException error, long at) {}
@@ -32,8 +38,8 @@ final class AppendBuffer {
   private final long capacity;
   private final ReentrantLock lock = new ReentrantLock();
   private final Condition released = lock.newCondition();
-  // In the order of their admission, with their numbers.
-  private final Map<Append, Long> pending = new LinkedHashMap<>();
+  // The head of a ring with the entries in the order of their admission. It follows all others.
+  private final Entry ring = new Entry(0);
   // The appends that wait for room take turns, so that a large one does not starve.
   private final Deque<Append> waiting = new ArrayDeque<>();
   private long admitted;
@@ -46,6 +52,7 @@ final class AppendBuffer {
 
   AppendBuffer(long capacity) {
     this.capacity = capacity;
+    ring.number = Long.MAX_VALUE;
   }
 
   /** Throws if the append is refused. Without {@code mayWait}, it may exceed the capacity. */
@@ -55,21 +62,43 @@ final class AppendBuffer {
       if (mayWait && !(waiting.isEmpty() && fits(append))) {
         awaitRoom(append);
       }
-      if (closed != null) {
-        throw closed.toRefusal();
-      }
-      used += memory(append);
-      pending.put(append, ++admitted);
+      link(append);
     } finally {
       lock.unlock();
     }
   }
 
-  void release(Append append) {
+  /** Admits a write that needs no room. Throws if the buffer is closed. */
+  void enter(Entry entry) {
     lock.lock();
     try {
-      pending.remove(append);
-      used -= memory(append);
+      link(entry);
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  private void link(Entry entry) {
+    if (closed != null) {
+      throw closed.toRefusal();
+    }
+    used += entry.memory;
+    entry.number = ++admitted;
+    entry.older = ring.older;
+    entry.newer = ring;
+    ring.older.newer = entry;
+    ring.older = entry;
+  }
+
+  void release(Entry entry) {
+    lock.lock();
+    try {
+      entry.older.newer = entry.newer;
+      entry.newer.older = entry.older;
+      // A dead entry in the old generation would otherwise keep all its successors alive.
+      entry.older = entry;
+      entry.newer = entry;
+      used -= entry.memory;
       released.signalAll();
     } finally {
       lock.unlock();
@@ -157,9 +186,30 @@ final class AppendBuffer {
   List<Append> open() {
     lock.lock();
     try {
-      return List.copyOf(pending.keySet());
+      var appends = new ArrayList<Append>();
+      for (Entry entry = ring.newer; !entry.equals(ring); entry = entry.newer) {
+        if (entry instanceof Append append) {
+          appends.add(append);
+        }
+      }
+      return appends;
     } finally {
       lock.unlock();
+    }
+  }
+
+  /**
+   * Waits until all earlier appends are decided. It waits for no callback, so a callback may call
+   * it, and it leaves the failures of sends to the next flush.
+   */
+  void awaitOutcomes() {
+    try {
+      for (Append append : open()) {
+        append.outcome.awaitDecision();
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw Failure.interrupted().toRefusal();
     }
   }
 
@@ -201,13 +251,13 @@ final class AppendBuffer {
   private void awaitEarlier() {
     try {
       long last = admitted;
-      while (!pending.isEmpty() && pending.values().iterator().next() <= last) {
+      while (ring.newer.number <= last) {
         released.await();
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       // The caller of a blocking append learns its outcome itself.
-      if (pending.keySet().stream().anyMatch(append -> !append.awaited)) {
+      if (open().stream().anyMatch(append -> !append.awaited)) {
         throw Failure.interrupted().with(Failure.Effect.UNKNOWN).toException();
       }
     }
@@ -243,15 +293,7 @@ final class AppendBuffer {
     }
   }
 
-  private boolean fits(Append append) {
-    return used == 0 || used + memory(append) <= capacity;
-  }
-
-  private static long memory(Append append) {
-    long bytes = (long) append.bytes + APPEND_OVERHEAD;
-    for (var record : append.records) {
-      bytes += RECORD_OVERHEAD + (long) HEADER_OVERHEAD * record.getHeadersCount();
-    }
-    return bytes;
+  private boolean fits(Entry entry) {
+    return used == 0 || used + entry.memory <= capacity;
   }
 }

@@ -493,8 +493,8 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
 
   /** The member goes on, because programs rely on the next grant. But it must not spin silently. */
   @Override
-  public void onAppendFailed(OwnedShard shard, Failure failure) {
-    restart(new ShardFailedException(topic, shard.partition(), failure.toException()));
+  public void onWriteFailed(OwnedShard shard, QuorumException error) {
+    restart(new ShardFailedException(topic, shard.partition(), error));
   }
 
   private void restart(ShardFailedException failed) {

@@ -4,7 +4,12 @@ import com.google.protobuf.ByteString;
 import io.quorum.client.KV;
 import io.quorum.client.Token;
 import io.quorum.v1.KeyEntry;
+import io.quorum.v1.TxnRequest;
+import io.quorum.v1.TxnResponse;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
 import java.util.Optional;
 
 /** The {@link KV.Entry}. */
@@ -27,5 +32,15 @@ record KeyRow(
         entry.hasTtl()
             ? Optional.of(Duration.ofMillis(Time.millis(entry.getTtl())))
             : Optional.empty());
+  }
+
+  /** Returns the entries that a Txn has put. The answer lacks their values. */
+  static List<KV.Entry> ofPuts(TxnRequest request, TxnResponse answer) {
+    var entries = new ArrayList<KV.Entry>();
+    for (int i = 0; i < request.getPutsCount(); i++) {
+      ByteString value = request.getPuts(i).getBinaryValue();
+      entries.add(of(answer.getEntries(i).toBuilder().setBinaryValue(value).build()));
+    }
+    return Collections.unmodifiableList(entries);
   }
 }

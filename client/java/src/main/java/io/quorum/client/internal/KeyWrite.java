@@ -25,12 +25,16 @@ abstract class KeyWrite<Q, R> extends UnaryCall<Q, R> {
 
   /** Makes the call from a user's thread. It sends nothing if the outcome could only be unknown. */
   final R awaitUntil(long deadline) {
+    return awaitUntil(deadline, null);
+  }
+
+  final R awaitUntil(long deadline, @Nullable CallGroup group) {
     if (Thread.currentThread().isInterrupted()) {
       throw Failure.interrupted().toRefusal();
     } else if (Time.now() >= deadline) {
       throw Failure.timedOut().toRefusal();
     }
-    return await(deadline - Time.now());
+    return within(group).await(deadline - Time.now());
   }
 
   @Override
@@ -45,7 +49,7 @@ abstract class KeyWrite<Q, R> extends UnaryCall<Q, R> {
   }
 
   final @Nullable Failure checkEntries(TxnResponse answer) {
-    boolean whole = answer.getEntriesCount() >= txn.getPutsCount();
+    boolean whole = answer.getEntriesCount() >= txn.getPutsCount() + txn.getDeletesCount();
     return whole ? null : Failure.lost("the response lacks an entry");
   }
 

@@ -59,12 +59,30 @@ final class KeyWriter {
   private final Cluster cluster;
   private final Semaphore slots = new Semaphore(SLOTS_MAX, true);
   // The next stamp of each free slot.
-  private final Deque<ProducerStamp> free = new ConcurrentLinkedDeque<>();
+  private final Deque<ProducerStamp> free;
+  // Set for the writer of a shard.
+  private final @Nullable CallGroup group;
   private volatile @Nullable Topic known;
   private volatile long shortageEnd;
 
   KeyWriter(Cluster cluster) {
+    this(cluster, new ConcurrentLinkedDeque<>(), null);
+  }
+
+  private KeyWriter(Cluster cluster, Deque<ProducerStamp> free, @Nullable CallGroup group) {
     this.cluster = cluster;
+    this.free = free;
+    this.group = group;
+  }
+
+  /**
+   * Returns a writer that shares the producer ids, but counts its own slots. A shard's writes have
+   * no timeout, so one partition without a leader would otherwise hold up the whole topic.
+   */
+  KeyWriter forShard(long topicId, CallGroup calls) {
+    var writer = new KeyWriter(cluster, free, calls);
+    writer.known = new Topic(topicId, 1);
+    return writer;
   }
 
   TxnResponse write(TxnRequest txn, long timeoutMs) {
@@ -73,7 +91,7 @@ final class KeyWriter {
     TxnResponse answer = writeStamped(txn, deadline, leaseTtlMs(txn), Retry.ATTEMPT_MS);
     return answer != null
         ? answer
-        : new KeyWrite.Plain(cluster, txn, PLAIN_ATTEMPT_MS, false).awaitUntil(deadline);
+        : new KeyWrite.Plain(cluster, txn, PLAIN_ATTEMPT_MS, false).awaitUntil(deadline, group);
   }
 
   /** Returns null if nothing was written, and the write must go without a stamp. */
@@ -119,7 +137,8 @@ final class KeyWriter {
   private @Nullable TxnResponse commit(
       TxnRequest txn, long deadline, long stampBy, long attemptMsMax) {
     for (int restamps = 0; ; restamps++) {
-      long idsBy = Math.min(stampBy, Time.now() + (deadline - Time.now()) / 2);
+      long idWaitMs = group != null ? Retry.ATTEMPT_MS : (deadline - Time.now()) / 2;
+      long idsBy = Math.min(stampBy, Time.now() + idWaitMs);
       Topic topic;
       ProducerStamp stamp;
       try {
@@ -134,7 +153,7 @@ final class KeyWriter {
       long attemptMs = Math.min(Retry.firstAttemptMs(deadline - Time.now()), attemptMsMax);
       var write = new KeyWrite.Stamped(cluster, pinned, attemptMs, stamp, topic.lastWrite(txn));
       try {
-        TxnResponse answer = write.awaitUntil(deadline).getTxn();
+        TxnResponse answer = write.awaitUntil(deadline, group).getTxn();
         if (answer.getEntriesCount() > 0) {
           topic.written().put(answer.getEntries(0).getPartition(), answer.getEntries(0));
         }
@@ -191,7 +210,7 @@ final class KeyWriter {
     if (next != null) {
       return next;
     }
-    var answer = Requests.initProducer(cluster).await(msToAsk(deadline));
+    var answer = Requests.initProducer(cluster).within(group).await(msToAsk(deadline));
     return ProducerStamp.newBuilder()
         .setProducerId(answer.getProducerId())
         .setProducerEpoch(answer.getProducerEpoch())

@@ -30,6 +30,10 @@ final class Outcome<T> {
     }
   }
 
+  void awaitDecision() throws InterruptedException {
+    decided.await();
+  }
+
   /**
    * Returns the result, or throws the failure. After an interrupt, {@code abandon} must make the
    * loop decide at once, and the thread keeps its flag.

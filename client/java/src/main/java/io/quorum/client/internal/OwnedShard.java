@@ -5,9 +5,12 @@ import static java.util.Objects.requireNonNull;
 import com.google.protobuf.ByteString;
 import io.grpc.Status;
 import io.quorum.client.Committed;
+import io.quorum.client.KV;
 import io.quorum.client.NewRecord;
+import io.quorum.client.QuorumException;
 import io.quorum.client.Shard;
 import io.quorum.client.Token;
+import io.quorum.client.Txn;
 import io.quorum.client.Writer;
 import io.quorum.v1.Holding;
 import io.quorum.v1.LeadResponse;
@@ -31,8 +34,8 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   interface Listener {
     void onEnded(OwnedShard shard);
 
-    /** The failure of an append is about to end the shard, although nobody has fenced it. */
-    void onAppendFailed(OwnedShard shard, Failure failure);
+    /** The failure of a write is about to end the shard, although nobody has fenced it. */
+    void onWriteFailed(OwnedShard shard, QuorumException error);
   }
 
   final LeadResponse.Grant.Partition grant;
@@ -46,13 +49,14 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   /** The input that a consumer reads under this grant. */
   @Nullable InputFeed input;
 
-  private final EventLoop loop;
+  private final Cluster cluster;
   private final TopicPartition place;
   private final BooleanSupplier leaseHolds;
   private final Listener listener;
   private final @Nullable TableReader table;
   private final Sequencer sequencer;
   private final PartitionWriter writer;
+  private final ShardTxns txns;
   private final CountDownLatch end = new CountDownLatch(1);
   // The committed appends that the table does not show yet, in order.
   private final Deque<Append> unshown = new ArrayDeque<>();
@@ -75,7 +79,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
     this.grant = grant;
     this.leaseHolds = leaseHolds;
     this.listener = listener;
-    loop = client.loop;
+    cluster = client.cluster;
     timer = client.loop.newTimer();
     tableWatchdog = client.loop.newTimer();
     table =
@@ -94,6 +98,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
             .setBaseSequence(0);
     sequencer = new Sequencer(client, place, topicId, this, stamp.build(), stopAtFailure);
     writer = new PartitionWriter(client.loop, sequencer, buffer, Time.NEVER);
+    txns = new ShardTxns(client, this, place, topicId, feed, stopAtFailure);
   }
 
   Holding holding() {
@@ -137,10 +142,25 @@ final class OwnedShard implements Shard, Sequencer.Owner {
     tableWatchdog.cancel();
     buffer.close(fenced());
     sequencer.close(fenced());
+    // After PRODUCER_FENCED, a write of keys would try again with another stamp.
+    txns.calls.close(Failure.local(Status.Code.CANCELLED, "", fenced().message()));
     if (table != null) {
       table.end(fenced());
     }
     onTableUpdate();
+  }
+
+  /** Loses the shard because of a Txn, and tells the member its failure, if there is one. */
+  void loseAfter(@Nullable QuorumException error) {
+    if (error != null && !ended() && !cluster.isClosed()) {
+      listener.onWriteFailed(this, error);
+    }
+    lose();
+  }
+
+  /** Any thread may ask. */
+  boolean isLost() {
+    return lost && ended();
   }
 
   /** Runs one task once the shard is revoked or lost. */
@@ -155,6 +175,9 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   /** Adds the partitions that hold this shard up, each with its cause. */
   void addObstacles(Map<String, String> found) {
     Failure own = sequencer.obstacle();
+    if (own == null) {
+      own = txns.calls.obstacle();
+    }
     if (own == null && table != null && !lost) {
       own = table.feed.subscription.obstacle();
     }
@@ -179,6 +202,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
 
   void limitAppends(long timeoutMs) {
     sequencer.limit(buffer.open(), timeoutMs);
+    txns.calls.limit(timeoutMs);
   }
 
   /** Like {@link #held}, but also true after a revoke. Any thread may ask. */
@@ -194,7 +218,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   @Override
   public void onFatal(Failure failure) {
     if (!ended() && !failure.is("PRODUCER_FENCED")) {
-      listener.onAppendFailed(this, failure);
+      listener.onWriteFailed(this, failure.toException());
     }
   }
 
@@ -294,14 +318,19 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   }
 
   @Override
+  public List<KV.Entry> txn(Txn txn) {
+    return txns.txn(txn);
+  }
+
+  @Override
   public Committed compareAndSet(
       ByteString key, Optional<ByteString> old, ByteString value, NewRecord... also) {
-    return new ShardUpdate(table(), writer).run(old, NewRecord.of(key, value), also);
+    return txns.compareAndWrite(old, NewRecord.of(key, value), also);
   }
 
   @Override
   public Committed compareAndDelete(ByteString key, Optional<ByteString> old, NewRecord... also) {
-    return new ShardUpdate(table(), writer).run(old, NewRecord.tombstone(key), also);
+    return txns.compareAndWrite(old, NewRecord.tombstone(key), also);
   }
 
   @Override
@@ -311,7 +340,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
 
   @Override
   public void flush() {
-    loop.checkNotInCallback();
+    cluster.loop.checkNotInCallback();
     buffer.flush();
   }
 

@@ -43,9 +43,6 @@ final class Rows implements Cursor.Sink {
     }
   }
 
-  /** The value of one key, and the position at which the table has it. */
-  record Row(Optional<ByteString> value, Position position) {}
-
   private final long bytesMax;
   private List<TailEvent.Entry> batch = new ArrayList<>();
   private @Nullable Store loading;
@@ -140,10 +137,6 @@ final class Rows implements Cursor.Sink {
 
   Optional<ByteString> get(ByteString key) {
     return read(() -> Optional.ofNullable(store.values.get(key)));
-  }
-
-  Row row(ByteString key) {
-    return read(() -> new Row(get(key), position));
   }
 
   int size() {

@@ -199,16 +199,10 @@ final class Sequencer {
 
   /** Lets no append pass one that has failed. */
   private void stopAt(Append append, Failure failure) {
-    // A shard's compare-and-set judges such a refusal itself.
-    boolean unmet =
-        append.condition != null
-            && append.condition.sameKeys()
-            && failure.effect() == Failure.Effect.REFUSED
-            && Condition.isUnmet(failure.reason());
     if (owner == null) {
       String text = "the writer of " + place + " has stopped at an earlier failure: " + failure;
       queue.stop(Failure.local(Status.Code.FAILED_PRECONDITION, "", text));
-    } else if (closed == null && !unmet && !cluster.isClosed()) {
+    } else if (closed == null && !cluster.isClosed()) {
       owner.onFatal(failure);
       close(failure);
     }

@@ -11,7 +11,6 @@ import io.quorum.v1.GetKeyRequest;
 import io.quorum.v1.KeyServiceGrpc;
 import io.quorum.v1.ListRequest;
 import io.quorum.v1.TxnRequest;
-import io.quorum.v1.TxnResponse;
 import io.quorum.v1.WatchRequest;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -97,13 +96,7 @@ record TopicKeys(
   }
 
   List<Entry> write(TxnRequest request) {
-    TxnResponse answer = client.keyWriter(topic).write(request, timeoutMs);
-    var entries = new ArrayList<Entry>();
-    for (int i = 0; i < request.getPutsCount(); i++) {
-      ByteString value = request.getPuts(i).getBinaryValue();
-      entries.add(KeyRow.of(answer.getEntries(i).toBuilder().setBinaryValue(value).build()));
-    }
-    return Collections.unmodifiableList(entries);
+    return KeyRow.ofPuts(request, client.keyWriter(topic).write(request, timeoutMs));
   }
 
   Watch openWatch(WatchRequest.Builder request) {

@@ -11,6 +11,7 @@ abstract class UnaryCall<Q, R> {
   private final MethodDescriptor<Q, R> method;
   private final Retry retry;
   private final EventLoop.Timer timer;
+  private @Nullable CallGroup group;
   private long deadline;
   private Consumer<R> onAnswer = answer -> {};
   private Consumer<Failure> onFailure = failure -> {};
@@ -77,6 +78,12 @@ abstract class UnaryCall<Q, R> {
     return ended ? null : retry.obstacle();
   }
 
+  /** Lets the call end with a group, if there is one. This must precede the start. */
+  final UnaryCall<Q, R> within(@Nullable CallGroup group) {
+    this.group = group;
+    return this;
+  }
+
   /** Makes the call from a user's thread. */
   final R await(long timeoutMs) {
     var outcome = new Outcome<R>();
@@ -112,7 +119,20 @@ abstract class UnaryCall<Q, R> {
     this.onFailure = onFailure;
     deadline = Time.now() + timeoutMs;
     timer.set(timeoutMs, this::onTimeout);
-    route();
+    if (group != null) {
+      group.add(this);
+    }
+    if (!ended) {
+      route();
+    }
+  }
+
+  /** Gives a running call at most this much more time. */
+  final void limit(long timeoutMs) {
+    if (Time.now() + timeoutMs < deadline) {
+      deadline = Time.now() + timeoutMs;
+      timer.set(timeoutMs, this::onTimeout);
+    }
   }
 
   private void route() {
@@ -163,7 +183,7 @@ abstract class UnaryCall<Q, R> {
     fail(retry.timeout());
   }
 
-  private void fail(Failure cause) {
+  final void fail(Failure cause) {
     if (!ended) {
       boolean unknown = isChange() && (inDoubt || attempt != null);
       cancel();
@@ -176,6 +196,9 @@ abstract class UnaryCall<Q, R> {
     ended = true;
     timer.cancel();
     retry.cancel();
+    if (group != null) {
+      group.remove(this);
+    }
     if (attempt != null) {
       attempt.cancel();
     }
