@@ -25,7 +25,6 @@ final class Append extends AppendBuffer.Entry {
   /** No attempt starts after this, because a late answer would turn a refusal into a doubt. */
   final long lastSendAt;
 
-  final EventLoop.Timer timer;
   final Outcome<Committed> outcome = new Outcome<>();
 
   /** Set while a shard's table has yet to show the records. */
@@ -41,9 +40,9 @@ final class Append extends AppendBuffer.Entry {
   @Nullable Consumer<Failure> beforeFailure;
 
   private final Consumer<Append> onDecided;
+  private @Nullable Expiry expiry;
 
   Append(
-      EventLoop loop,
       List<Record> records,
       int bytes,
       @Nullable Condition condition,
@@ -58,7 +57,6 @@ final class Append extends AppendBuffer.Entry {
     this.onDecided = onDecided;
     deadline = Time.now() + timeoutMs;
     lastSendAt = deadline - Math.min(200, timeoutMs / 2);
-    timer = loop.newTimer();
   }
 
   private static long memory(List<Record> records, int bytes) {
@@ -77,6 +75,16 @@ final class Append extends AppendBuffer.Entry {
     return batch.stream().mapToLong(append -> append.records.size()).sum();
   }
 
+  void setExpiry(@Nullable Expiry next) {
+    if (next != null) {
+      next.join(this);
+    }
+    if (expiry != null) {
+      expiry.leave();
+    }
+    expiry = next;
+  }
+
   void succeed(Committed result) {
     decide(() -> outcome.succeed(result));
   }
@@ -92,7 +100,7 @@ final class Append extends AppendBuffer.Entry {
 
   private void decide(Runnable decision) {
     if (!outcome.isDecided()) {
-      timer.cancel();
+      setExpiry(null);
       decision.run();
       onDecided.accept(this);
     }

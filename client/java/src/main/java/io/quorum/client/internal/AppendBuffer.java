@@ -19,6 +19,10 @@ import org.jspecify.annotations.Nullable;
 /** Bounds the appends of a producer or shard that have no outcome. Any thread may call this. */
 final class AppendBuffer {
   private static final long UNHEARD_MS = 1000;
+  // A sender that waits for room is woken once this part of the buffer is free, and not for each
+  // released append. It also looks by itself, because a slow callback may stop the releases.
+  private static final int WAKE_FRACTION = 8;
+  private static final long ROOM_POLL_MS = 10;
 
   /** A write without an outcome. The buffer's lock guards its links. */
   static class Entry {
@@ -37,13 +41,16 @@ final class AppendBuffer {
 
   private final long capacity;
   private final ReentrantLock lock = new ReentrantLock();
-  private final Condition released = lock.newCondition();
+  private final Condition room = lock.newCondition();
+  private final Condition flushed = lock.newCondition();
   // The head of a ring with the entries in the order of their admission. It follows all others.
   private final Entry ring = new Entry(0);
   // The appends that wait for room take turns, so that a large one does not starve.
   private final Deque<Append> waiting = new ArrayDeque<>();
   private long admitted;
   private long used;
+  // The lowest number for whose release, with all before it, a flush waits.
+  private long flushAt = Long.MAX_VALUE;
   private @Nullable QuorumException unreported;
   // The failed sends that the program may still pick up, oldest first.
   private final Deque<FailedSend> unheard = new ArrayDeque<>();
@@ -99,7 +106,14 @@ final class AppendBuffer {
       entry.older = entry;
       entry.newer = entry;
       used -= entry.memory;
-      released.signalAll();
+      Append next = waiting.peek();
+      if (next != null && fits(next) && used <= capacity - capacity / WAKE_FRACTION) {
+        room.signalAll();
+      }
+      if (ring.newer.number > flushAt) {
+        flushAt = Long.MAX_VALUE;
+        flushed.signalAll();
+      }
     } finally {
       lock.unlock();
     }
@@ -252,7 +266,8 @@ final class AppendBuffer {
     try {
       long last = admitted;
       while (ring.newer.number <= last) {
-        released.await();
+        flushAt = Math.min(flushAt, last);
+        flushed.await();
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
@@ -267,7 +282,7 @@ final class AppendBuffer {
     lock.lock();
     try {
       closed = closed == null ? cause : closed;
-      released.signalAll();
+      room.signalAll();
     } finally {
       lock.unlock();
     }
@@ -282,14 +297,15 @@ final class AppendBuffer {
           throw Failure.local(Status.Code.DEADLINE_EXCEEDED, "", "the buffer stayed full")
               .toRefusal();
         }
-        var unused = released.await(leftMs, MILLISECONDS);
+        long waitMs = append.equals(waiting.peek()) ? Math.min(leftMs, ROOM_POLL_MS) : leftMs;
+        var unused = room.await(waitMs, MILLISECONDS);
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw Failure.interrupted().toRefusal();
     } finally {
       waiting.remove(append);
-      released.signalAll();
+      room.signalAll();
     }
   }
 

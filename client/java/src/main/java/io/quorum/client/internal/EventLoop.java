@@ -38,6 +38,8 @@ final class EventLoop implements Executor {
           SECONDS,
           new SynchronousQueue<>(),
           task -> daemon("quorum-worker", task));
+  private final Mailbox tasks = new Mailbox(loop, this::guard);
+  private final Mailbox callbackTasks = new Mailbox(callbacks, this::runCallback);
   private final Consumer<Throwable> onCrash;
   private final AtomicLong submitted = new AtomicLong();
   private final List<Runnable> afterBurst = new ArrayList<>();
@@ -61,7 +63,7 @@ final class EventLoop implements Executor {
   @Override
   public void execute(Runnable task) {
     submitted.incrementAndGet();
-    loop.execute(() -> guard(task));
+    tasks.execute(task);
   }
 
   /**
@@ -72,7 +74,7 @@ final class EventLoop implements Executor {
   void executeAfterBurst(Runnable task) {
     afterBurst.add(task);
     if (afterBurst.size() == 1) {
-      loop.execute(() -> yieldWhileBusy(YIELDS_MAX));
+      tasks.execute(() -> yieldWhileBusy(YIELDS_MAX));
     }
   }
 
@@ -82,7 +84,7 @@ final class EventLoop implements Executor {
     long before = submitted.get();
     Thread.yield();
     if (yieldsLeft > 1 && submitted.get() != before) {
-      loop.execute(() -> yieldWhileBusy(yieldsLeft - 1));
+      tasks.execute(() -> yieldWhileBusy(yieldsLeft - 1));
       return;
     }
     List<Runnable> due = List.copyOf(afterBurst);
@@ -91,7 +93,7 @@ final class EventLoop implements Executor {
     due.forEach(this::execute);
   }
 
-  /** Runs a task in the calling thread, which must be the loop's. */
+  /** Runs a task in the calling thread. */
   void guard(Runnable task) {
     try {
       task.run();
@@ -102,7 +104,13 @@ final class EventLoop implements Executor {
 
   /** Runs user callbacks, one at a time and in order. */
   Executor callbacks() {
-    return callbacks;
+    return callbackTasks;
+  }
+
+  private void runCallback(Runnable task) {
+    // An interrupt that one callback leaves behind must not refuse the appends of the next.
+    var unused = Thread.interrupted();
+    guard(task);
   }
 
   boolean inCallback() {

@@ -107,7 +107,7 @@ final class PartitionWriter implements Writer {
         throw Failure.interrupted().toRefusal();
       }
       Checks.requestSize("the append", bytes);
-      append = new Append(loop, encoded, (int) bytes, condition, awaited, timeoutMs, onDecided);
+      append = new Append(encoded, (int) bytes, condition, awaited, timeoutMs, onDecided);
       // A callback would wait for room that only its own thread can make.
       buffer.admit(append, !loop.inCallback());
     } catch (RefusedException e) {
@@ -115,7 +115,7 @@ final class PartitionWriter implements Writer {
         throw e;
       }
       // The refusal takes its place in the queue, so that it stops exactly the later appends.
-      append = new Append(loop, List.of(), 0, null, awaited, timeoutMs, onDecided);
+      append = new Append(List.of(), 0, null, awaited, timeoutMs, onDecided);
       append.refusal = Failure.of(e);
       buffer.admit(append, false);
     }

@@ -78,6 +78,7 @@ final class Sequencer {
   // Limits the next batch during the search for the append that a node has rejected.
   private int appendsMax = Integer.MAX_VALUE;
   private long timeoutMsMax = Time.NEVER;
+  private @Nullable Expiry newestExpiry;
   private @Nullable Failure closed;
 
   /** Any thread may make the object. A shard passes its owner and stamp. */
@@ -140,8 +141,17 @@ final class Sequencer {
   }
 
   private void setTimer(Append append) {
-    long leftMs = Math.min(append.deadline - Time.now(), timeoutMsMax);
-    append.timer.set(leftMs, () -> abandon(append, retry.timeout()));
+    long deadline = append.deadline;
+    if (timeoutMsMax < Time.NEVER) {
+      deadline = Math.min(deadline, Time.now() + timeoutMsMax);
+    }
+    if (deadline >= Time.NEVER) {
+      return;
+    }
+    if (newestExpiry == null || !newestExpiry.accepts(deadline)) {
+      newestExpiry = new Expiry(cluster.loop, deadline, late -> abandon(late, retry.timeout()));
+    }
+    append.setExpiry(newestExpiry);
   }
 
   /** Decides an append at once, because its time is over or its thread was interrupted. */

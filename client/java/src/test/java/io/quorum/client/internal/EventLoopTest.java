@@ -3,11 +3,12 @@ package io.quorum.client.internal;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
 
-/** The order and the end of the wait in {@link EventLoop#executeAfterBurst}. */
+/** The order of tasks and timers, and the wait in {@link EventLoop#executeAfterBurst}. */
 class EventLoopTest {
   private final BlockingQueue<String> events = new LinkedBlockingQueue<>();
   private final EventLoop loop = new EventLoop(error -> events.add("crash: " + error.getMessage()));
@@ -54,6 +55,33 @@ class EventLoopTest {
           loop.executeAfterBurst(note("next"));
         });
     expect("crash: broken", "next");
+  }
+
+  @Test
+  void timerFollowsEarlierTasksAndPassesLongBacklog() throws Exception {
+    loop.execute(
+        () -> {
+          for (int i = 0; i < 3 * Mailbox.BATCH_TASKS_MAX; i++) {
+            loop.execute(() -> {});
+          }
+          loop.execute(note("earlier"));
+          loop.newTimer().set(0, note("timer"));
+          for (int i = 0; i < Mailbox.BATCH_TASKS_MAX; i++) {
+            loop.execute(() -> {});
+          }
+          loop.execute(note("later"));
+        });
+    expect("earlier", "timer", "later");
+  }
+
+  @Test
+  void callbackInheritsNoInterrupt() throws Exception {
+    var queued = new CompletableFuture<Boolean>();
+    loop.callbacks().execute(queued::join);
+    loop.callbacks().execute(() -> Thread.currentThread().interrupt());
+    loop.callbacks().execute(() -> events.add("interrupted: " + Thread.interrupted()));
+    queued.complete(true);
+    expect("interrupted: false");
   }
 
   private void spinUntil(AtomicBoolean done) {
