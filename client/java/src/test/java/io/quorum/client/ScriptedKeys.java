@@ -4,6 +4,8 @@ import static com.google.protobuf.ByteString.copyFromUtf8;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import io.grpc.Context;
+import io.grpc.Deadline;
 import io.grpc.Status;
 import io.grpc.protobuf.StatusProto;
 import io.grpc.stub.ServerCallStreamObserver;
@@ -27,6 +29,7 @@ import io.quorum.v1.TxnRequest;
 import io.quorum.v1.TxnResponse;
 import io.quorum.v1.WatchRequest;
 import io.quorum.v1.WatchResponse;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
@@ -35,11 +38,12 @@ import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
 
 /** KeyService and CommitService, which the test answers by hand. Several nodes may share it. */
 final class ScriptedKeys {
   /** One attempt, and the id of the node that has it. */
-  record Asked<Q, R>(int node, Q request, StreamObserver<R> answers) {
+  record Asked<Q, R>(int node, Q request, StreamObserver<R> answers, @Nullable Deadline deadline) {
     void reply(R answer) {
       ScriptedNode.reply(answers, answer);
     }
@@ -57,6 +61,9 @@ final class ScriptedKeys {
     }
   }
 
+  // The leaders of the first partitions in a topic's description. Null denies the description.
+  volatile @Nullable List<Integer> leaders = List.of();
+  final AtomicInteger descriptions = new AtomicInteger();
   final AtomicInteger producers = new AtomicInteger();
   final BlockingQueue<Asked<GetKeyRequest, GetKeyResponse>> gets = new LinkedBlockingQueue<>();
   final BlockingQueue<Asked<ListRequest, ListResponse>> lists = new LinkedBlockingQueue<>();
@@ -141,6 +148,6 @@ final class ScriptedKeys {
   private static <Q, R> Asked<Q, R> asked(int node, Q request, StreamObserver<R> answers) {
     // With a handler, a late answer is dropped instead of throwing.
     ((ServerCallStreamObserver<R>) answers).setOnCancelHandler(() -> {});
-    return new Asked<>(node, request, answers);
+    return new Asked<>(node, request, answers, Context.current().getDeadline());
   }
 }

@@ -9,6 +9,7 @@ import io.grpc.Server;
 import io.grpc.ServerTransportFilter;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import io.grpc.protobuf.StatusProto;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
 import io.quorum.v1.AdminServiceGrpc;
@@ -37,6 +38,7 @@ import io.quorum.v1.TailResponse;
 import io.quorum.v1.TopicDescription;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.util.List;
 import java.util.Map;
 import java.util.Queue;
 import java.util.concurrent.BlockingQueue;
@@ -102,6 +104,7 @@ final class ScriptedNode implements AutoCloseable {
   }
 
   final AtomicInteger connections = new AtomicInteger();
+  final AtomicInteger probes = new AtomicInteger();
   final BlockingQueue<Exchange<GetRequest, GetResponse>> gets = new LinkedBlockingQueue<>();
   final BlockingQueue<Exchange<TailManyRequest, TailManyResponse>> tails =
       new LinkedBlockingQueue<>();
@@ -117,7 +120,10 @@ final class ScriptedNode implements AutoCloseable {
   volatile boolean answersHeartbeats = true;
   // Otherwise a member keeps its shard until it releases that.
   volatile boolean answersLeave = true;
-  private final AtomicInteger producers;
+  volatile String partitioner = "murmur2";
+  // The addresses of the nodes 1, 2 and so on, as this node reports them.
+  volatile List<String> advertised = List.of();
+  private final ScriptedKeys keys;
   private final BlockingQueue<Batch> batches = new LinkedBlockingQueue<>();
   private final int id;
   private final Server server;
@@ -136,7 +142,7 @@ final class ScriptedNode implements AutoCloseable {
   }
 
   ScriptedNode(int id, ScriptedKeys keys, String host, int port) throws IOException {
-    producers = keys.producers;
+    this.keys = keys;
     this.id = id;
     var loopback = new InetSocketAddress(host, port);
     server =
@@ -246,8 +252,13 @@ final class ScriptedNode implements AutoCloseable {
     @Override
     public void describeCluster(
         DescribeClusterRequest request, StreamObserver<DescribeClusterResponse> answers) {
+      probes.incrementAndGet();
       if (!ignoresProbes) {
         var answer = DescribeClusterResponse.newBuilder().setClusterId("c").setFoundingNumber(1);
+        for (String address : advertised) {
+          int nodeId = answer.getNodesCount() + 1;
+          answer.addNodesBuilder().setNodeId(nodeId).addEndpointsBuilder().setAddress(address);
+        }
         reply(
             answers, (knowsController ? answer.setControllerId(id) : answer).setNodeId(id).build());
       } else {
@@ -258,8 +269,18 @@ final class ScriptedNode implements AutoCloseable {
     @Override
     public void describeTopic(
         DescribeTopicRequest request, StreamObserver<DescribeTopicResponse> answers) {
+      keys.descriptions.incrementAndGet();
+      List<Integer> leaders = keys.leaders;
+      if (leaders == null) {
+        answers.onError(StatusProto.toStatusException(status("ACCESS_DENIED")));
+        return;
+      }
       var topic =
           TopicDescription.newBuilder().setName("t").setTopicId(7).setPartitionCount(partitions);
+      topic.putConfig("key.partitioner", partitioner);
+      for (int i = 0; i < leaders.size(); i++) {
+        topic.addPartitionsBuilder().setPartition(i).setLeaderId(leaders.get(i));
+      }
       if (request.getName().equals("group")) {
         topic.putConfig("cleanup.policy", "compact");
       }
@@ -279,7 +300,9 @@ final class ScriptedNode implements AutoCloseable {
       }
       reply(
           answers,
-          InitProducerResponse.newBuilder().setProducerId(producers.incrementAndGet()).build());
+          InitProducerResponse.newBuilder()
+              .setProducerId(keys.producers.incrementAndGet())
+              .build());
     }
 
     @Override

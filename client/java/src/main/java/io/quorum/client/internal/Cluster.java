@@ -30,6 +30,8 @@ final class Cluster {
 
   final EventLoop loop;
   final Credentials credentials;
+  final LeaderHints hints = new LeaderHints(this);
+
   private final List<String> seeds;
   private final boolean direct;
   private final ClusterIdentity identity = new ClusterIdentity();
@@ -117,6 +119,7 @@ final class Cluster {
       // A new connection also presents the newest certificate.
       connection.retire();
     } else if (failure.blamesNode() && connection.equals(current)) {
+      hints.doubt(connection.nodeId);
       connection.blamed = true;
       current = null;
       demote(connection.address);

@@ -260,7 +260,7 @@ final class KeyLock implements KV.Lock, Resource {
       // Only a stamp tells a key that was taken away from a Delete that a proxy has repeated.
       try {
         KeyWriter writer = client.keyWriter(keys.topic());
-        if (writer.writeStamped(plain.txn, deadline, ttlMs, attemptMs) != null) {
+        if (writer.writeStamped(plain.txn, null, deadline, ttlMs, attemptMs) != null) {
           return null;
         }
       } catch (UnknownOutcomeException e) {

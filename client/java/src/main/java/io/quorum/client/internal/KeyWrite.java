@@ -25,16 +25,12 @@ abstract class KeyWrite<Q, R> extends UnaryCall<Q, R> {
 
   /** Makes the call from a user's thread. It sends nothing if the outcome could only be unknown. */
   final R awaitUntil(long deadline) {
-    return awaitUntil(deadline, null);
-  }
-
-  final R awaitUntil(long deadline, @Nullable CallGroup group) {
     if (Thread.currentThread().isInterrupted()) {
       throw Failure.interrupted().toRefusal();
     } else if (Time.now() >= deadline) {
       throw Failure.timedOut().toRefusal();
     }
-    return within(group).await(deadline - Time.now());
+    return await(deadline - Time.now());
   }
 
   @Override

@@ -3,7 +3,6 @@ package io.quorum.client.internal;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static java.util.concurrent.TimeUnit.SECONDS;
 
-import com.google.protobuf.ByteString;
 import io.grpc.Status;
 import io.quorum.client.QuorumException;
 import io.quorum.client.RefusedException;
@@ -43,15 +42,10 @@ final class KeyWriter {
     }
 
     KeyEntry lastWrite(TxnRequest txn) {
-      int partition = txn.getPartition();
-      if (!txn.hasPartition() && txn.getPutsCount() + txn.getDeletesCount() > 0) {
-        ByteString key =
-            txn.getPutsCount() > 0
-                ? txn.getPuts(0).getBinaryKey()
-                : txn.getDeletes(0).getBinaryKey();
-        // With key.partitioner=prefix this may be another partition, so nodes ignore its offset.
-        partition = Partitioner.partitionOf(key, partitions);
-      }
+      var key = LeaderHints.Key.firstOf(txn);
+      // With key.partitioner=prefix this may be another partition, so nodes ignore its offset.
+      int partition =
+          key.partition().orElseGet(() -> Partitioner.partitionOf(key.bytes(), partitions));
       return written.getOrDefault(partition, KeyEntry.getDefaultInstance());
     }
   }
@@ -88,15 +82,29 @@ final class KeyWriter {
   TxnResponse write(TxnRequest txn, long timeoutMs) {
     long deadline = Time.now() + timeoutMs;
     Checks.requestSize("the write", Integer.toUnsignedLong(txn.getSerializedSize()));
-    TxnResponse answer = writeStamped(txn, deadline, leaseTtlMs(txn), Retry.ATTEMPT_MS);
+    var key = LeaderHints.Key.firstOf(txn);
+    TxnResponse answer = writeStamped(txn, key, deadline, leaseTtlMs(txn), Retry.ATTEMPT_MS);
     return answer != null
         ? answer
-        : new KeyWrite.Plain(cluster, txn, PLAIN_ATTEMPT_MS, false).awaitUntil(deadline, group);
+        : await(new KeyWrite.Plain(cluster, txn, PLAIN_ATTEMPT_MS, false), key, deadline);
   }
 
-  /** Returns null if nothing was written, and the write must go without a stamp. */
+  private <R> R await(KeyWrite<?, R> write, LeaderHints.@Nullable Key key, long deadline) {
+    var unused = write.within(group).toLeaderOf(key);
+    return write.awaitUntil(deadline);
+  }
+
+  /**
+   * Returns null if nothing was written, and the write must go without a stamp.
+   *
+   * @param key null for a write that takes no hint of the leader
+   */
   @Nullable TxnResponse writeStamped(
-      TxnRequest txn, long deadline, long leaseTtlMs, long attemptMsMax) {
+      TxnRequest txn,
+      LeaderHints.@Nullable Key key,
+      long deadline,
+      long leaseTtlMs,
+      long attemptMsMax) {
     long now = Time.now();
     // Neither the lease nor the call may run out during the wait for a stamp.
     long leaseWaitMs = now < shortageEnd ? 0 : Math.min(leaseTtlMs / 6, (deadline - now) / 2);
@@ -104,7 +112,7 @@ final class KeyWriter {
     TxnResponse answer = null;
     if (awaitSlot(stampBy)) {
       try {
-        answer = commit(txn, deadline, stampBy, attemptMsMax);
+        answer = commit(txn, key, deadline, stampBy, attemptMsMax);
       } finally {
         slots.release();
       }
@@ -135,7 +143,11 @@ final class KeyWriter {
   }
 
   private @Nullable TxnResponse commit(
-      TxnRequest txn, long deadline, long stampBy, long attemptMsMax) {
+      TxnRequest txn,
+      LeaderHints.@Nullable Key key,
+      long deadline,
+      long stampBy,
+      long attemptMsMax) {
     for (int restamps = 0; ; restamps++) {
       long idWaitMs = group != null ? Retry.ATTEMPT_MS : (deadline - Time.now()) / 2;
       long idsBy = Math.min(stampBy, Time.now() + idWaitMs);
@@ -153,7 +165,7 @@ final class KeyWriter {
       long attemptMs = Math.min(Retry.firstAttemptMs(deadline - Time.now()), attemptMsMax);
       var write = new KeyWrite.Stamped(cluster, pinned, attemptMs, stamp, topic.lastWrite(txn));
       try {
-        TxnResponse answer = write.awaitUntil(deadline, group).getTxn();
+        TxnResponse answer = await(write, key, deadline).getTxn();
         if (answer.getEntriesCount() > 0) {
           topic.written().put(answer.getEntries(0).getPartition(), answer.getEntries(0));
         }

@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.function.BiFunction;
+import org.jspecify.annotations.Nullable;
 
 /** The {@link KV}. Any thread may call this class. */
 record TopicKeys(
@@ -49,6 +50,8 @@ record TopicKeys(
     var answer =
         read(
             KeyServiceGrpc.getGetMethod(),
+            // Any replica serves a stale read, so these stay spread.
+            staleOk ? null : new LeaderHints.Key(topic, onlyPartition, key),
             (id, time) -> request.setClusterId(id).setTimeout(time).build());
     return answer.hasEntry() ? Optional.of(KeyRow.of(answer.getEntry())) : Optional.empty();
   }
@@ -63,6 +66,7 @@ record TopicKeys(
       var page =
           read(
               KeyServiceGrpc.getListMethod(),
+              null,
               (id, time) -> request.setClusterId(id).setTimeout(time).build());
       page.getEntriesList().forEach(entry -> entries.add(KeyRow.of(entry)));
       request.setPageToken(page.getNextPageToken()).setTopicId(page.getTopicId());
@@ -105,12 +109,14 @@ record TopicKeys(
   }
 
   private <Q, R> R read(
-      MethodDescriptor<Q, R> method, BiFunction<String, com.google.protobuf.Duration, Q> request) {
+      MethodDescriptor<Q, R> method,
+      LeaderHints.@Nullable Key key,
+      BiFunction<String, com.google.protobuf.Duration, Q> request) {
     return new UnaryCall<>(client.cluster, method, Retry.firstAttemptMs(timeoutMs)) {
       @Override
       Q request(String clusterId, com.google.protobuf.Duration timeout) {
         return request.apply(clusterId, timeout);
       }
-    }.await(timeoutMs);
+    }.toLeaderOf(key).await(timeoutMs);
   }
 }

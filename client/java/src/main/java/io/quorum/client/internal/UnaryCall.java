@@ -12,13 +12,16 @@ abstract class UnaryCall<Q, R> {
   private final Retry retry;
   private final EventLoop.Timer timer;
   private @Nullable CallGroup group;
+  // Only the first attempt takes a hint.
+  private LeaderHints.@Nullable Key key;
+  private int hintedNode;
+  private boolean repeats = true;
   private long deadline;
   private Consumer<R> onAnswer = answer -> {};
   private Consumer<Failure> onFailure = failure -> {};
   private @Nullable Call<Q, R> attempt;
   private boolean inDoubt;
   private boolean ended;
-  private boolean abandoned;
   private Runnable afterEnd = () -> {};
 
   /** Any thread may make the object. */
@@ -84,6 +87,18 @@ abstract class UnaryCall<Q, R> {
     return this;
   }
 
+  /** Prefers the leader of a key, if there is one. This must precede the start. */
+  final UnaryCall<Q, R> toLeaderOf(LeaderHints.@Nullable Key key) {
+    this.key = key;
+    return this;
+  }
+
+  /** Allows only one attempt. This must precede the start. */
+  final UnaryCall<Q, R> once() {
+    repeats = false;
+    return this;
+  }
+
   /** Makes the call from a user's thread. */
   final R await(long timeoutMs) {
     var outcome = new Outcome<R>();
@@ -107,7 +122,7 @@ abstract class UnaryCall<Q, R> {
 
   private void onInterrupt() {
     if (attempt != null && outlivesInterrupt()) {
-      abandoned = true;
+      repeats = false;
       onFailure.accept(Failure.interrupted().with(Failure.Effect.UNKNOWN));
     } else {
       fail(Failure.interrupted());
@@ -137,18 +152,26 @@ abstract class UnaryCall<Q, R> {
 
   private void route() {
     int leaderId = takeLeaderId();
+    int hint = key != null ? cluster.hints.leaderOf(key) : 0;
+    key = null;
     cluster.route(
-        Math.max(leaderId, 0), connection -> send(connection, leaderId), this::onAttemptFailed);
+        Math.max(leaderId, hint),
+        connection -> send(connection, leaderId, connection.nodeId == hint),
+        this::onAttemptFailed);
   }
 
-  private void send(Connection connection, int leaderId) {
+  private void send(Connection connection, int leaderId, boolean hinted) {
     if (ended) {
       return;
     }
+    hintedNode = hinted ? connection.nodeId : 0;
     boolean forwarded = leaderId >= 0 && connection.nodeId != leaderId;
     long limitMs = Math.min(retry.attemptMs(forwarded), deadline - Time.now());
     Consumer<Failure> onFailed =
         failure -> {
+          if (failure.isRetryable()) {
+            doubtHint();
+          }
           cluster.blame(connection, failure);
           onAttemptFailed(failure);
         };
@@ -164,13 +187,20 @@ abstract class UnaryCall<Q, R> {
         };
     Q request = request(cluster.id(), Time.nodeTimeout(limitMs));
     attempt = Call.unary(connection, method, request, onAnswered, onFailed);
+    attempt.watchdog.whenLate(this::doubtHint);
     attempt.expect(dueMs(), limitMs);
+  }
+
+  private void doubtHint() {
+    if (hintedNode != 0) {
+      cluster.hints.doubt(hintedNode);
+    }
   }
 
   private void onAttemptFailed(Failure failure) {
     attempt = null;
     inDoubt = isInDoubtAfter(failure);
-    if (!ended && (abandoned || !mayRetry(failure) || !retry.schedule(failure, this::route))) {
+    if (!ended && (!repeats || !mayRetry(failure) || !retry.schedule(failure, this::route))) {
       fail(failure);
     }
   }
@@ -178,6 +208,7 @@ abstract class UnaryCall<Q, R> {
   private void onTimeout() {
     // Otherwise, calls with a short timeout would all go to one frozen node behind a proxy.
     if (attempt != null) {
+      doubtHint();
       cluster.blame(attempt.connection, Failure.timedOut());
     }
     fail(retry.timeout());

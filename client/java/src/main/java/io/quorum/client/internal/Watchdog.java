@@ -12,6 +12,7 @@ final class Watchdog {
   private final Connection connection;
   private final Consumer<Failure> onAbort;
   private final EventLoop.Timer timer;
+  private Runnable afterLate = () -> {};
   private long probeAt;
   private long expiresAt;
   private long patienceMs;
@@ -38,6 +39,11 @@ final class Watchdog {
     expiresAt = Time.now() + limitMs;
     patienceMs = Math.max(limitMs, Call.LATE_MS + Connection.SILENCE_MS);
     arm();
+  }
+
+  /** Runs a task whenever the call causes a probe. */
+  void whenLate(Runnable task) {
+    afterLate = task;
   }
 
   void expectNothing() {
@@ -78,6 +84,7 @@ final class Watchdog {
     }
     if (now >= probeAt) {
       probeAt = now + Call.LATE_MS;
+      afterLate.run();
       connection.suspect();
     }
     arm();

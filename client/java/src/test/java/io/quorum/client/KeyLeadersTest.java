@@ -1,0 +1,216 @@
+package io.quorum.client;
+
+import static io.quorum.client.ScriptedKeys.start;
+import static io.quorum.client.ScriptedKeys.written;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.grpc.Status;
+import io.quorum.v1.CommitResponse;
+import io.quorum.v1.GetKeyRequest;
+import io.quorum.v1.GetKeyResponse;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import java.util.concurrent.Future;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/**
+ * KV's hints of leaders. The client enters at node 1, and nodes 2 and 3 lead one partition each. A
+ * busy machine can make a node lose its hints, so the tests wait until a call reaches a leader.
+ */
+class KeyLeadersTest {
+  private static final GetKeyResponse ABSENT = GetKeyResponse.getDefaultInstance();
+  private static final String KEY = "acme/b";
+  private static final int PARTITION = QuorumClient.partitionOf("acme", 2);
+  private static final int LEADER = 2 + PARTITION;
+  private static final int OTHER = 3 - PARTITION;
+
+  private record Held(Future<?> call, ScriptedKeys.Asked<GetKeyRequest, GetKeyResponse> attempt) {}
+
+  private final ScriptedKeys keys = new ScriptedKeys();
+  private final List<ScriptedNode> nodes = new ArrayList<>();
+  private QuorumClient client;
+  private KV kv;
+
+  @BeforeEach
+  void startNodes() throws IOException {
+    keys.leaders = List.of(2, 3);
+    for (int id = 1; id <= 3; id++) {
+      nodes.add(new ScriptedNode(id, keys));
+    }
+    for (ScriptedNode node : nodes) {
+      node.partitions = 2;
+      node.partitioner = "prefix";
+      node.advertised = nodes.stream().map(ScriptedNode::address).toList();
+    }
+  }
+
+  @AfterEach
+  void close() {
+    client.close();
+    nodes.forEach(ScriptedNode::close);
+  }
+
+  @Test
+  void busyClientCallsLeaderOfPrefixOrOfNamedPartition() throws Exception {
+    assertNotEquals(PARTITION, QuorumClient.partitionOf(KEY, 2));
+    connect();
+    expectGetsAt(1, 99, kv);
+    assertEquals(0, keys.descriptions.get());
+    awaitCallAt(LEADER, () -> get(kv));
+    expectGetsAt(1, 3, kv.withStaleReads());
+    awaitCallAt(OTHER, () -> get(kv.partition(1 - PARTITION)));
+  }
+
+  @Test
+  void writesCallLeaderWithAndWithoutStamp() throws Exception {
+    connect();
+    awaitCallAt(
+        LEADER,
+        () -> {
+          var put = start(() -> kv.put(KEY, "v"));
+          var commit = keys.commits.take();
+          commit.reply(CommitResponse.newBuilder().setTxn(written(5)).build());
+          put.get();
+          return commit.node();
+        });
+    // A caller with rights for only a prefix always gets this answer.
+    awaitCallAt(
+        LEADER,
+        () -> {
+          var delete = start(() -> kv.txn(Txn.builder().delete(KEY).build()));
+          keys.commits.take().fail(Status.UNIMPLEMENTED);
+          var txn = keys.txns.take();
+          txn.reply(written(5));
+          delete.get();
+          return txn.node();
+        });
+  }
+
+  @Test
+  void movedLeaderIsFound() throws Exception {
+    connect();
+    awaitCallAt(LEADER, () -> get(kv));
+    keys.leaders = List.of(3, 2);
+    awaitCallAt(OTHER, () -> get(kv));
+  }
+
+  @Test
+  void cutOffLeaderLosesRetryAndLaterCalls() throws Exception {
+    connect();
+    Held held = holdAtLeader();
+    held.attempt.refuse("LEADER_NOT_AVAILABLE");
+    expectRetryAtEntry(held);
+    expectGetsAt(1, 3, kv);
+    awaitCallAt(OTHER, () -> get(kv.partition(1 - PARTITION)));
+  }
+
+  @Test
+  void lateLeaderLosesLaterCallsButKeepsItsAttempt() throws Exception {
+    connect();
+    Held held = holdAtLeader();
+    // The probe shows that the client has found the attempt late. The node answers it.
+    int probes = node(LEADER).probes.get();
+    while (node(LEADER).probes.get() < probes + 2) {
+      Thread.sleep(10);
+    }
+    expectGetsAt(1, 3, kv);
+    held.attempt.reply(ABSENT);
+    assertEquals(Optional.empty(), held.call.get());
+  }
+
+  @Test
+  void silentLeaderLosesRetryAndLaterCalls() throws Exception {
+    connect();
+    Held held = holdAtLeader();
+    node(LEADER).ignoreProbes();
+    expectRetryAtEntry(held);
+    expectGetsAt(1, 3, kv);
+  }
+
+  @Test
+  void callerThatMayNotDescribeAsksRarelyAndFailsNoCall() throws Exception {
+    keys.leaders = null;
+    connect();
+    long began = System.nanoTime();
+    do {
+      expectGetsAt(1, 250, kv);
+    } while (System.nanoTime() - began < 2_000_000_000L || keys.descriptions.get() == 0);
+    long pauses = (System.nanoTime() - began) / 10_000_000_000L;
+    assertTrue(keys.descriptions.get() <= 1 + pauses, keys.descriptions + " descriptions");
+  }
+
+  @Test
+  void proxyServesAllCallsIfLeadersAcceptButNeverAnswer() throws Exception {
+    node(2).ignoreProbes();
+    node(3).ignoreProbes();
+    connect();
+    while (node(LEADER).ignored.isEmpty()) {
+      expectGetsAt(1, 10, kv);
+    }
+    expectGetsAt(1, 10, kv);
+  }
+
+  @Test
+  void directClientDialsNoLeader() throws Exception {
+    client = QuorumClient.builder(node(1).address()).direct(true).connect();
+    while (keys.descriptions.get() < 2) {
+      expectGetsAt(1, 10, client.kv("t"));
+    }
+    assertEquals(0, node(LEADER).connections.get());
+  }
+
+  private void connect() {
+    client = QuorumClient.builder(node(1).address()).timeout(KeysFixture.WAIT).connect();
+    kv = client.kv("t");
+  }
+
+  private ScriptedNode node(int id) {
+    return nodes.get(id - 1);
+  }
+
+  /** Returns the node that has served a get. */
+  private int get(KV view) throws Exception {
+    var call = start(() -> view.get(KEY));
+    var attempt = keys.gets.take();
+    attempt.reply(ABSENT);
+    call.get();
+    return attempt.node();
+  }
+
+  private void expectGetsAt(int node, int count, KV view) throws Exception {
+    for (int i = 0; i < count; i++) {
+      assertEquals(node, get(view));
+    }
+  }
+
+  private static void awaitCallAt(int node, Callable<Integer> call) throws Exception {
+    while (call.call() != node) {
+      Thread.sleep(1);
+    }
+  }
+
+  private Held holdAtLeader() throws Exception {
+    while (true) {
+      var held = new Held(start(() -> kv.get(KEY)), keys.gets.take());
+      if (held.attempt.node() == LEADER) {
+        return held;
+      }
+      held.attempt.reply(ABSENT);
+      held.call.get();
+    }
+  }
+
+  private void expectRetryAtEntry(Held held) throws Exception {
+    var retry = keys.gets.take();
+    assertEquals(1, retry.node());
+    retry.reply(ABSENT);
+    assertEquals(Optional.empty(), held.call.get());
+  }
+}
