@@ -4,11 +4,13 @@ import static com.google.protobuf.ByteString.copyFromUtf8;
 import static io.quorum.client.ScriptedKeys.failure;
 import static io.quorum.client.ScriptedKeys.start;
 import static io.quorum.client.ScriptedKeys.written;
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.google.protobuf.ByteString;
+import io.grpc.Deadline;
 import io.grpc.Status;
 import io.quorum.v1.CommitRequest;
 import io.quorum.v1.CommitResponse;
@@ -67,6 +69,18 @@ class KeyCallsTest extends KeysFixture {
     put = put();
     expect("2/0").refuse("PRODUCER_FENCED");
     expect("3/0").reply(committed(false));
+    put.get();
+  }
+
+  @Test
+  void eachAttemptHasDeadlineSoonAfterItsTimeout() throws Exception {
+    var timeout = Deadline.after(4500, MILLISECONDS);
+    var put = put();
+    var commit = keys.commits.take();
+    assertEquals(4, commit.request().getTxn().getTimeout().getSeconds());
+    assertTrue(timeout.isBefore(commit.deadline()));
+    assertTrue(commit.deadline().timeRemaining(MILLISECONDS) <= 6100);
+    commit.reply(committed(false));
     put.get();
   }
 

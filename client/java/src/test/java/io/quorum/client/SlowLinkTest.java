@@ -82,13 +82,13 @@ class SlowLinkTest {
   }
 
   @Test
-  void getIsSentOnceAndSoIsCallBehindIt() throws Exception {
+  void getIsRepeatedOnlyAfterFirstDeadlineAndCallBehindItWaits() throws Exception {
     var options = GetOptions.builder().partition(0).build();
     var large = supplyAsync(() -> client.get("t", "k"));
-    var first = node.gets.take();
-    ScriptedNode.reply(first.answers(), LARGE_VALUE);
+    ScriptedNode.reply(node.gets.take().answers(), LARGE_VALUE);
+    ScriptedNode.reply(other.gets.take().answers(), LARGE_VALUE);
     var behind = supplyAsync(() -> client.get("t", ByteString.EMPTY, options));
-    ScriptedNode.reply(node.gets.take().answers(), GetResponse.getDefaultInstance());
+    ScriptedNode.reply(other.gets.take().answers(), GetResponse.getDefaultInstance());
     assertEquals(Optional.of(LARGE), withoutRetry(large).value());
     withoutRetry(behind);
   }

@@ -98,6 +98,7 @@ final class AppendPipeline {
             connection,
             LogServiceGrpc.getAppendBatchMethod(),
             request(alone, limitMs),
+            limitMs,
             answer -> complete(alone, answer),
             failure -> fail(alone, failure))
         .expect(0, limitMs);

@@ -1,5 +1,7 @@
 package io.quorum.client.internal;
 
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+
 import com.google.protobuf.MessageLite;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
@@ -13,6 +15,9 @@ import org.jspecify.annotations.Nullable;
 final class Call<Q, R> {
   /** A caller that has waited this much longer than it expects causes a probe of its node. */
   static final long LATE_MS = 250;
+
+  private static final long SLACK_MS = 1000;
+  private static final long SLOW_LINK_SLACK_MS = 120_000;
 
   interface Listener<R> {
     /** The next message comes only after {@link Call#requestNext}. */
@@ -30,11 +35,19 @@ final class Call<Q, R> {
   private boolean open = true;
 
   Call(Connection connection, MethodDescriptor<Q, R> method, Listener<R> listener) {
+    this(connection, method, CallOptions.DEFAULT, listener);
+  }
+
+  private Call(
+      Connection connection,
+      MethodDescriptor<Q, R> method,
+      CallOptions base,
+      Listener<R> listener) {
     this.connection = connection;
     this.listener = listener;
     EventLoop loop = connection.cluster.loop;
     watchdog = new Watchdog(connection, this::abort);
-    CallOptions options = connection.traffic.observe(CallOptions.DEFAULT.withExecutor(loop));
+    CallOptions options = connection.traffic.observe(base.withExecutor(loop));
     call = connection.channel().newCall(method, options);
     var headers = new Metadata();
     connection.cluster.credentials.authorize(headers, loop.workers());
@@ -42,10 +55,15 @@ final class Call<Q, R> {
     call.request(1);
   }
 
+  /**
+   * @param limitMs the attempt's limit, which must exceed the request's timeout, or NEVER for a
+   *     call without a gRPC deadline
+   */
   static <Q, R> Call<Q, R> unary(
       Connection connection,
       MethodDescriptor<Q, R> method,
       Q request,
+      long limitMs,
       Consumer<R> onAnswer,
       Consumer<Failure> onFailure) {
     Listener<R> listener =
@@ -66,10 +84,25 @@ final class Call<Q, R> {
             }
           }
         };
-    var call = new Call<>(connection, method, listener);
+    CallOptions options = CallOptions.DEFAULT;
+    if (limitMs < Time.NEVER) {
+      long slackMs = slackMs(connection, ((MessageLite) request).getSerializedSize());
+      options = options.withDeadlineAfter(limitMs + slackMs, MILLISECONDS);
+    }
+    var call = new Call<>(connection, method, options, listener);
     call.send(request);
     call.halfClose();
     return call;
+  }
+
+  /**
+   * An overloaded node refuses only calls with a deadline, and judges their wait by it. So the
+   * deadline is close to the limit, except where the watchdog would extend that for a slow link.
+   */
+  private static long slackMs(Connection connection, int requestBytes) {
+    long congestedAt = Math.max(connection.traffic.congestedAt(), connection.cluster.congestedAt);
+    boolean slow = Time.now() - congestedAt < SLOW_LINK_SLACK_MS;
+    return (slow ? SLOW_LINK_SLACK_MS : SLACK_MS) + connection.traffic.uploadMsMax(requestBytes);
   }
 
   /** For a stream that must not end with OK. */
@@ -140,6 +173,8 @@ final class Call<Q, R> {
 
   private void detach() {
     listener = null;
+    Cluster cluster = connection.cluster;
+    cluster.congestedAt = Math.max(cluster.congestedAt, connection.traffic.congestedAt());
     watchdog.stop();
   }
 

@@ -32,6 +32,9 @@ final class Cluster {
   final Credentials credentials;
   final LeaderHints hints = new LeaderHints(this);
 
+  /** The last slow transfer on any connection, because a retry may take another one. */
+  long congestedAt = -Time.NEVER;
+
   private final List<String> seeds;
   private final boolean direct;
   private final ClusterIdentity identity = new ClusterIdentity();

@@ -122,8 +122,15 @@ final class Connection {
   void describe(
       long limitMs, Consumer<DescribeClusterResponse> onAnswer, Consumer<Failure> onFailure) {
     var request = DescribeClusterRequest.newBuilder().setNoForward(true).build();
+    // Without a deadline, an overloaded node does not refuse it, and so stays reachable.
     var call =
-        Call.unary(this, AdminServiceGrpc.getDescribeClusterMethod(), request, onAnswer, onFailure);
+        Call.unary(
+            this,
+            AdminServiceGrpc.getDescribeClusterMethod(),
+            request,
+            Time.NEVER,
+            onAnswer,
+            onFailure);
     calls.remove(call.watchdog);
     call.expect(Time.NEVER, limitMs);
   }

@@ -64,6 +64,11 @@ final class Traffic {
     uploadBytes -= bytes;
   }
 
+  /** The longest time in which a further request is still on its way. */
+  long uploadMsMax(int requestBytes) {
+    return (uploadBytes + requestBytes) / UPLOAD_BYTES_PER_MS_MIN;
+  }
+
   /** Whether unanswered requests may still be on their way. */
   boolean isUploading() {
     return Time.now() - uploadsMovedAt < uploadBytes / UPLOAD_BYTES_PER_MS_MIN;

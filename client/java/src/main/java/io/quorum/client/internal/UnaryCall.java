@@ -186,7 +186,7 @@ abstract class UnaryCall<Q, R> {
           }
         };
     Q request = request(cluster.id(), Time.nodeTimeout(limitMs));
-    attempt = Call.unary(connection, method, request, onAnswered, onFailed);
+    attempt = Call.unary(connection, method, request, limitMs, onAnswered, onFailed);
     attempt.watchdog.whenLate(this::doubtHint);
     attempt.expect(dueMs(), limitMs);
   }
