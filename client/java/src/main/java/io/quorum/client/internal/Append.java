@@ -15,6 +15,8 @@ final class Append extends AppendBuffer.Entry {
   private static final int HEADER_OVERHEAD = 100;
 
   final List<Record> records;
+  // The loop adds these up for each batch, and need not touch the list for that.
+  final int count;
   final int bytes;
   final @Nullable Condition condition;
   final long deadline;
@@ -51,6 +53,7 @@ final class Append extends AppendBuffer.Entry {
       Consumer<Append> onDecided) {
     super(memory(records, bytes));
     this.records = records;
+    count = records.size();
     this.bytes = bytes;
     this.condition = condition;
     this.awaited = awaited;
@@ -68,11 +71,19 @@ final class Append extends AppendBuffer.Entry {
   }
 
   static long bytesOf(List<Append> batch) {
-    return batch.stream().mapToLong(append -> append.bytes).sum();
+    long sum = 0;
+    for (Append append : batch) {
+      sum += append.bytes;
+    }
+    return sum;
   }
 
   static long recordsOf(List<Append> batch) {
-    return batch.stream().mapToLong(append -> append.records.size()).sum();
+    long sum = 0;
+    for (Append append : batch) {
+      sum += append.count;
+    }
+    return sum;
   }
 
   void setExpiry(@Nullable Expiry next) {

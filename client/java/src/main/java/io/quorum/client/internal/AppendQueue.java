@@ -102,7 +102,7 @@ final class AppendQueue {
         continue;
       }
       takenBytes += next.bytes;
-      records += next.records.size();
+      records += next.count;
       if (!taken.isEmpty() && (alone || takenBytes > batchBytes || records > BATCH_RECORDS_MAX)) {
         break;
       }

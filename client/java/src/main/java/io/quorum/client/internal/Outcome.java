@@ -7,31 +7,49 @@ import org.jspecify.annotations.Nullable;
 
 /** A result that the loop decides once, and for which any thread may wait. */
 final class Outcome<T> {
-  private final CountDownLatch decided = new CountDownLatch(1);
-  // The latch publishes these.
+  // Made by the first waiter, because nobody waits for the outcome of most sends.
+  private volatile @Nullable CountDownLatch latch;
+  private volatile boolean decided;
+  // The flag publishes these.
   private @Nullable T value;
   private @Nullable Failure failure;
 
   boolean isDecided() {
-    return decided.getCount() == 0;
+    return decided;
   }
 
   void succeed(T result) {
     if (!isDecided()) {
       value = result;
-      decided.countDown();
+      publish();
     }
   }
 
   void fail(Failure cause) {
     if (!isDecided()) {
       failure = cause;
-      decided.countDown();
+      publish();
+    }
+  }
+
+  private void publish() {
+    decided = true;
+    CountDownLatch awaited = latch;
+    if (awaited != null) {
+      awaited.countDown();
     }
   }
 
   void awaitDecision() throws InterruptedException {
-    decided.await();
+    CountDownLatch awaited;
+    synchronized (this) {
+      awaited = latch != null ? latch : new CountDownLatch(1);
+      latch = awaited;
+    }
+    // Either this reads the flag as set, or publish reads the latch.
+    if (!decided) {
+      awaited.await();
+    }
   }
 
   /**
@@ -42,7 +60,7 @@ final class Outcome<T> {
     boolean interrupted = false;
     while (!isDecided()) {
       try {
-        decided.await();
+        awaitDecision();
       } catch (InterruptedException e) {
         interrupted = true;
         abandon.run();

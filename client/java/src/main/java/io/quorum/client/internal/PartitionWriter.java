@@ -10,7 +10,6 @@ import io.quorum.client.RefusedException;
 import io.quorum.client.Writer;
 import io.quorum.v1.Record;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
@@ -94,11 +93,13 @@ final class PartitionWriter implements Writer {
     if (requireNonNull(records, "records").isEmpty()) {
       throw new IllegalArgumentException("records is empty; an append needs at least one");
     }
-    var encoded = new ArrayList<Record>(records.size());
+    // Most appends have one record, and a list of one needs no array.
+    List<Record> encoded =
+        records.size() == 1
+            ? List.of(encode(records.get(0)))
+            : records.stream().map(PartitionWriter::encode).toList();
     long bytes = 0;
-    for (NewRecord record : records) {
-      Record one = encode(requireNonNull(record, "record"));
-      encoded.add(one);
+    for (Record one : encoded) {
       bytes += FRAME_BYTES + Integer.toUnsignedLong(one.getSerializedSize());
     }
     Append append;
@@ -126,7 +127,7 @@ final class PartitionWriter implements Writer {
 
   private static Record encode(NewRecord record) {
     Record.Builder encoded = Record.newBuilder();
-    if (record.key() != null) {
+    if (requireNonNull(record, "record").key() != null) {
       encoded.setKey(record.key());
     }
     if (record.value() != null) {

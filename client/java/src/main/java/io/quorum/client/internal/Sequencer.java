@@ -290,7 +290,9 @@ final class Sequencer {
     entry.setProducer(numbers);
     long deadline = Time.now() + limitMs;
     for (Append append : appends) {
-      entry.addAllRecords(append.records);
+      for (int i = 0; i < append.count; i++) {
+        entry.addRecords(append.records.get(i));
+      }
       if (!append.outcome.isDecided()) {
         deadline = Math.min(deadline, append.deadline);
       }
@@ -426,7 +428,7 @@ final class Sequencer {
   private void succeed(List<Append> appends, AppendBatchResponse.Committed commit) {
     long offset = commit.getBaseOffset();
     for (Append append : appends) {
-      var end = new Position(offset + append.records.size(), commit.getLeaderEpoch(), topicId);
+      var end = new Position(offset + append.count, commit.getLeaderEpoch(), topicId);
       var committed = new Values.Commit(place.topic(), place.partition(), offset, end);
       if (owner != null) {
         owner.onCommitted(append, committed);

@@ -23,6 +23,7 @@ final class Window {
     final List<Append> appends;
     final long sequence;
     final long bytes;
+    final long records;
     final long sentAt = Time.now();
     AppendPipeline.@Nullable Attempt attempt;
     long answeredAt;
@@ -33,6 +34,7 @@ final class Window {
       this.appends = appends;
       this.sequence = sequence;
       bytes = Append.bytesOf(appends);
+      records = Append.recordsOf(appends);
     }
 
     private boolean isSent() {
@@ -75,7 +77,7 @@ final class Window {
   }
 
   long records() {
-    return followers.stream().mapToLong(follower -> Append.recordsOf(follower.appends)).sum();
+    return followers.stream().mapToLong(follower -> follower.records).sum();
   }
 
   void add(Follower follower) {
