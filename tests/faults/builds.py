@@ -35,7 +35,7 @@ class Bug:
 BUGS = {
     # In these three, the shard stays open after a put that has returned without an outcome.
     "python": Bug("deadline", "wrong log", "python/quorum_client/_shard.py",
-                  "            else:\n                self.lose()\n", ""),
+                  'self.lose("a write was cancelled after it was sent", warn=True)', "pass"),
     "go": Bug("deadline", "wrong log", "go/shard.go", "if s.writer.ended == nil {", "if false {"),
     "java": Bug("last_word", "wrong log",
                 "java/src/main/java/io/quorum/client/internal/OwnedShard.java",

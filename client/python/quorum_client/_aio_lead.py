@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncGenerator, Iterable
 
+from ._kv_values import Condition, Entry, Put
 from ._rows import TableView
 from ._shard import ShardBase, ShardCore
 from ._values import Committed, Data, Headers, NewRecord
@@ -41,15 +42,29 @@ class Shard(ShardBase):
         shard, because it may still commit. Only the cancellation by a revoke lets it finish.
 
         This overwrites what other writers, such as `KV`, have stored since you read the key. Use
-        `compare_and_set` for a key that others write too."""
+        `compare_and_set` or `txn` for a key that others write too."""
         return await self.append_all([NewRecord(value, key, headers)])
 
     async def compare_and_set(
         self, key: Data, old: Data | None, value: Data | None, *, also: Iterable[NewRecord] = ()
     ) -> Committed:
-        """Like `put`, but raises ConflictError unless the key has the value `old`, where None means
-        absent. The shard goes on after a conflict. The values of `also` are not compared."""
-        return await self._core.compare_and_set(key, old, value, list(also), ends_by_cancel=True)
+        """A `txn` that raises ConflictError unless the key has the value `old`, where None means
+        absent. The value None deletes the key. The keys of `also` are not compared."""
+        request = self._core.txns.compare_and_set(key, old, value, also)
+        return self._core.txns.committed(await self._core.txn(request, ends_by_cancel=True))
+
+    async def txn(
+        self,
+        *,
+        conditions: Iterable[Condition] = (),
+        puts: Iterable[Put] = (),
+        deletes: Iterable[Data] = (),
+    ) -> list[Entry]:
+        """Like `KV.txn` on this partition, but fenced. It waits for the shard's earlier appends,
+        and returns once the table shows its writes, or the cause of its ConflictError. Only
+        fencing, an unknown outcome and a cancellation as in `put` end the shard."""
+        request = self._core.txns.request(conditions, puts, deletes)
+        return await self._core.txn(request, ends_by_cancel=True)
 
     async def append_all(self, records: Iterable[NewRecord]) -> Committed:
         """Like `put`, for several records. The log gets all of them in a row, or none."""

@@ -87,11 +87,15 @@ class Committer:
         self._room = asyncio.Semaphore(_SLOTS_MAX)
         self._shortage_end = 0.0
 
-    async def write(self, txn: TxnRequest) -> list[Entry]:
+    def note_committed(self, topic_id: int, partition: int, offset: int, epoch: int) -> None:
+        """For a writer that names its topic id and partition, and so never describes the topic."""
+        self._known = _Topic(topic_id, 1, {partition: (offset, epoch)})
+
+    async def write(self, txn: TxnRequest, attempts: Attempts | None = None) -> list[Entry]:
         """Without a `topic_id`, the write goes to the topic that has the name now."""
         check_process()
         check_request_size("write", size := txn.ByteSize())
-        attempts = Attempts(Kind.IDEMPOTENT, self._timeout)
+        attempts = attempts or Attempts(Kind.IDEMPOTENT, self._timeout)
         attempts.patience.transfer = size > REQUEST_BYTES_SMALL
         try:
             if entries := await self.write_stamped(txn, attempts, _lease_ttl(txn)):
@@ -177,7 +181,7 @@ class Committer:
     ) -> CommitRequest | None:
         """Returns None if an id is missing after half of the time. A plain Txn may still succeed,
         because a partition outlives the controller, or else it gives the better error."""
-        deadline = min(stamp_by, time.monotonic() + attempts.left() / 2)
+        deadline = min(stamp_by, time.monotonic() + min(attempts.left(), self._timeout) / 2)
         lookups, known = Attempts(Kind.READ, self._timeout, deadline), self._known
         needs_topic = known is None and not txn.topic_id
         needs_id = slot.producer_id is None or slot.counter >= _COUNTER_MAX

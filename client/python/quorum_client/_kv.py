@@ -71,8 +71,6 @@ class KVCore:
         topic_id: int | None = None,
     ) -> TxnRequest:
         request = encode_txn(conditions, puts, deletes)
-        if not request.puts and not request.deletes:
-            raise ValueError("a txn needs at least one put or delete")
         request.MergeFrom(TxnRequest(topic=self.topic, partition=self.partition, topic_id=topic_id))
         return request
 

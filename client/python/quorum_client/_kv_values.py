@@ -132,9 +132,12 @@ def encode_txn(
     # A text is iterable too, and would delete a key for each of its letters.
     if isinstance(deletes, str | bytes):
         raise TypeError("deletes must be a list of keys, not one key")
-    return TxnRequest(
+    request = TxnRequest(
         conditions=[_encode_condition(condition) for condition in conditions],
         puts=[_encode_put(put) for put in puts],
         deletes=[TxnRequest.Delete(binary_key=to_bytes("key", key)) for key in deletes],
         binary=True,
     )
+    if not request.puts and not request.deletes:
+        raise ValueError("a txn needs at least one put or delete")
+    return request

@@ -5,6 +5,7 @@ coordinator would wait a whole timeout for the partition's owner.
 """
 
 import asyncio
+import collections
 import contextlib
 import functools
 import inspect
@@ -21,6 +22,7 @@ import grpc
 
 from ._attempts import ENDLESS_SECONDS
 from ._barrier import Barrier
+from ._commit import Committer
 from ._errors import QuorumError, RefusedError
 from ._feeds import Feeds
 from ._gatherer import Gatherer
@@ -32,6 +34,7 @@ from ._replica import Replica
 from ._rows import Rows, check_bytes_max
 from ._session import Session
 from ._shard import Lease, ShardCore
+from ._shard_txn import Txns
 from ._stalls import Stalls, Unowned
 from ._v1.lead_pb2 import Holding, LeadRequest, LeadResponse
 from ._values import OnError, Position, TableState, check_flag, check_text, check_timeout
@@ -110,6 +113,11 @@ class Member:
         self._session = Session(nodes, self, timeout)
         self._feeds = Feeds(nodes, ENDLESS_SECONDS, worked=True)
         self._gatherer = Gatherer(nodes)
+        # One for each partition, so that the writes to one without a leader delay no others.
+        self._committers: dict[int, Committer] = collections.defaultdict(
+            lambda: Committer(nodes, timeout, options.topic)
+        )
+        self._append_timeout = options.append_timeout or ENDLESS_SECONDS
         self._topic_id: int | None = None
         self._shards: dict[int, ShardCore] = {}
         # One task for each grant. It outlives the grant while the function runs.
@@ -336,11 +344,10 @@ class Member:
             self._lose(self._shards[partition], "a newer grant has replaced it")
         self._forget_standby(partition)
         replica = self._use_replica(partition)
-        barrier = Barrier(self._nodes, self._join.topic, partition)
-        shard = ShardCore(
-            self._join.topic, grant, replica, self._lease, barrier, self._timeout,
-            self._make_producer,
-        )
+        topic = self._join.topic
+        barrier = Barrier(self._nodes, topic, partition)
+        txns = Txns(self._committers[partition], topic, self._topic_id, grant, self._append_timeout)
+        shard = ShardCore(txns, replica, self._lease, barrier, self._timeout, self._make_producer)
         self._shards[partition] = shard
         self._tasks.add(task := asyncio.create_task(self._own(shard)))
         task.add_done_callback(self._tasks.discard)
@@ -353,7 +360,7 @@ class Member:
             self._nodes,
             asyncio.get_running_loop(),
             self._join.name,
-            self._options.append_timeout or ENDLESS_SECONDS,
+            self._append_timeout,
             _SHARD_BUFFER_BYTES,
             BATCH_BYTES,
             {topic: self._topic_id} if self._topic_id else None,

@@ -10,6 +10,7 @@ from concurrent.futures import Future, wait
 from typing import Any
 
 from ._client import ClientCore
+from ._kv_values import Condition, Entry, Put
 from ._member import LeadOptions, Member
 from ._rows import TableView
 from ._shard import ShardBase, ShardCore
@@ -67,29 +68,43 @@ class Shard(ShardBase):
         record, or all later appends are refused.
 
         This overwrites what other writers, such as `KV`, have stored since you read the key. Use
-        `compare_and_set` for a key that others write too."""
+        `compare_and_set` or `txn` for a key that others write too."""
         return self.append_all([NewRecord(value, key, headers)])
 
     def compare_and_set(
         self, key: Data, old: Data | None, value: Data | None, *, also: Iterable[NewRecord] = ()
     ) -> Committed:
-        """Like `put`, but only if the key has the value `old`. It needs the shard's table.
-
-        A value that has changed and changed back passes. The table lacks a `send` until its commit,
-        so flush before you compare with a value that you have sent.
+        """A `txn` that writes a key only if it has the value `old`. A value that has changed and
+        changed back passes.
 
         Args:
             old: The value from `table.get`. None: the key must be absent.
             value: None deletes the key.
-            also: Further records for the same batch. Each needs a key, whose value is not compared.
-                The call waits while others keep writing those keys, so use only the owner's own.
+            also: Further writes of the same txn, whose keys are not compared. Each needs a key of
+                its own, and can have neither headers nor a timestamp.
+        """
+        request = self._core.txns.compare_and_set(key, old, value, also)
+        entries = self._thread.run(self._core.txn(request, ends_by_cancel=False))
+        return self._core.txns.committed(entries)
+
+    def txn(
+        self,
+        *,
+        conditions: Iterable[Condition] = (),
+        puts: Iterable[Put] = (),
+        deletes: Iterable[Data] = (),
+    ) -> list[Entry]:
+        """Like `KV.txn` on this partition, but fenced. It waits for the shard's earlier appends,
+        and returns once the table shows its writes. Any refusal that is not named here leaves the
+        shard alive.
 
         Raises:
-            ConflictError: The key has another value, which the table shows. Nothing was written,
-                and the shard goes on.
+            ConflictError: A condition is false, and the table shows why. The shard goes on.
+            FencedError: The shard has ended, and nothing was written.
+            UnknownOutcomeError: The shard has ended. The next owner's table shows the outcome.
         """
-        work = self._core.compare_and_set(key, old, value, list(also), ends_by_cancel=False)
-        return self._thread.run(work)
+        request = self._core.txns.request(conditions, puts, deletes)
+        return self._thread.run(self._core.txn(request, ends_by_cancel=False))
 
     def append_all(self, records: Iterable[NewRecord]) -> Committed:
         """Like `put`, for several records. The log gets all of them in a row, or none."""

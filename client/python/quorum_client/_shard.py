@@ -1,14 +1,14 @@
-"""One grant of a partition to a member, and the rules for its appends."""
+"""One grant of a partition to a member, and the rules for its writes."""
 
 import asyncio
 import concurrent.futures
 import contextlib
 import copy
+import functools
 import logging
-import math
 import threading
 import time
-from collections.abc import AsyncGenerator, Callable, Iterable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from typing import Any
 
@@ -16,20 +16,20 @@ import grpc
 
 from ._append import Append
 from ._barrier import Barrier
-from ._errors import ConflictError, FencedError, QuorumError, RefusedError
+from ._errors import ConflictError, FencedError, QuorumError, RefusedError, UnknownOutcomeError
+from ._kv_values import Entry
 from ._lane import number_of
 from ._link import Overdue
+from ._nodes import Result
 from ._producer import ProducerCore
 from ._replica import Replica
-from ._v1 import lead_pb2
-from ._values import Committed, Data, KeyState, NewRecord, check_timeout, to_bytes
+from ._shard_txn import Txns, Write
+from ._v1 import key_pb2, lead_pb2
+from ._values import Committed, NewRecord, check_timeout
 
 _LOG = logging.getLogger("quorum_client")
 # A shard is given up if its table does not show a committed append within this time.
 _TABLE_LAG_SECONDS = 30.0
-# The pauses of a compare-and-set whose refusal names no offset for which the table could wait.
-_PAUSE_SECONDS_FIRST = 0.005
-_PAUSE_SECONDS_MAX = 0.5
 
 
 @dataclass
@@ -47,16 +47,16 @@ class ShardCore:
 
     def __init__(
         self,
-        topic: str,
-        grant: lead_pb2.LeadResponse.Grant.Partition,
+        txns: Txns,
         replica: Replica | None,
         lease: Lease,
         barrier: Barrier,
         timeout: float,
         make_producer: Callable[["ShardCore"], ProducerCore],
     ) -> None:
-        self.topic = topic
-        self.grant = grant
+        self.topic = txns.topic
+        self.grant = txns.grant
+        self.txns = txns
         self.replica = replica
         self._lease = lease
         self._barrier = barrier
@@ -153,9 +153,11 @@ class ShardCore:
                 text = f"the topic {self.topic} was restored or recreated"
                 raise RefusedError(text, grpc.StatusCode.FAILED_PRECONDITION, "TOPIC_REPLACED")
             try:
-                await self._catch_up(end.offset, deadline)
-            except RefusedError as late:
-                raise TimeoutError(late.message) from None
+                async with asyncio.timeout(deadline - time.monotonic()):
+                    await self._reach(end.offset, self.lost.is_set)
+            except TimeoutError:
+                text = f"the table of {self.topic}:{self.grant.partition} has not caught up in time"
+                raise TimeoutError(text) from None
         if self.lost.is_set():
             raise self._fenced()
 
@@ -177,71 +179,31 @@ class ShardCore:
         future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
         partition = self.grant.partition
         append = self.producer.prepare(self.topic, partition, records, None, future, awaited=True)
-        return await self._commit(append, future, ends_by_cancel)
-
-    async def compare_and_set(
-        self,
-        key: Data,
-        old: Data | None,
-        value: Data | None,
-        also: list[NewRecord],
-        ends_by_cancel: bool,
-    ) -> Committed:
-        """The table compares the value, and the leader checks that the key has no record behind the
-        table's position. That check may fail spuriously, so only the table reports a conflict."""
-        rows, key = self.table_rows().rows(), to_bytes("key", key)
-        old = None if old is None else to_bytes("old", old)
-        deadline, pause = math.inf, _PAUSE_SECONDS_FIRST
-        while True:
-            # Only this event loop changes the rows, so the value belongs to the position.
-            state = KeyState(self.topic, self.grant.partition, key, rows.get(key), rows.position)
-            future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
-            append = self.producer.prepare_update(state, value, also, future)
-            append.deadline = deadline = min(deadline, append.deadline)
-            # The table of a lost shard proves nothing, and its producer refuses the append.
-            if state.value != old and not self.lost.is_set():
-                # Lets the table move on for a function that would repeat this call in a tight loop.
-                await asyncio.sleep(0)
-                text = f"the key {key!r} of {self.topic}:{state.partition} has another value now"
-                raise ConflictError(text, grpc.StatusCode.ABORTED, "OFFSET_MISMATCH")
-            try:
-                return await self._commit(append, future, ends_by_cancel)
-            except ConflictError as refusal:
-                # The lane gives this error only if no attempt can commit.
-                log_end = number_of(refusal, "log_end")
-            if log_end > state.position.offset:
-                await self._catch_up(log_end, deadline)
-            else:
-                await asyncio.sleep(pause)
-                pause = min(2 * pause, _PAUSE_SECONDS_MAX)
-
-    async def _catch_up(self, offset: int, deadline: float) -> None:
-        try:
-            async with asyncio.timeout(deadline - time.monotonic()):
-                await self._reach(offset, self.lost.is_set)
-        except TimeoutError:
-            text = f"the table of {self.topic}:{self.grant.partition} has not caught up in time"
-            raise RefusedError(text, grpc.StatusCode.DEADLINE_EXCEEDED) from None
-
-    async def _commit(
-        self, append: Append, future: asyncio.Future[Committed], ends_by_cancel: bool
-    ) -> Committed:
         if self.lost.is_set():
             # Delivers the cancellation to a function that would repeat this call in a tight loop.
             await asyncio.sleep(0)
         if not self.producer.offer(append):
             await self.producer.admit(append)
-        was_ended = self.ended.is_set()
+        finish = functools.partial(self._finish_append, future)
         try:
-            return await self._finish(future)
-        except asyncio.CancelledError:
+            return await self._see_through(finish, lambda: bool(append.claimed), ends_by_cancel)
+        finally:
             if not append.claimed:
                 future.cancel()
-            elif ends_by_cancel and self.ended.is_set() and not was_ended:
-                await self._finish_after_revoke(future)
-            else:
-                self.lose("an append was cancelled after it was sent", warn=True)
-            raise
+
+    async def txn(self, request: key_pb2.TxnRequest, ends_by_cancel: bool) -> list[Entry]:
+        """Like `append`. After a conflict, the table shows the write that has caused it."""
+        await self.producer.await_outcomes()
+        # The log would take a Txn behind a failed send, because it uses no sequence number.
+        if self.lost.is_set() or self.failure is not None:
+            await asyncio.sleep(0)
+            raise self._fenced()
+        write = self.txns.begin(request)
+        finish = functools.partial(self._finish_txn, write)
+        try:
+            return await self._see_through(finish, write.may_be_stored, ends_by_cancel)
+        finally:
+            write.task.cancel()
 
     def prepare_send(
         self,
@@ -274,10 +236,48 @@ class ShardCore:
             self.lose("its client has closed")
             await self.producer.flush(check)
 
-    async def _finish(self, future: asyncio.Future[Committed]) -> Committed:
+    async def _see_through(
+        self,
+        finish: Callable[[], Awaitable[Result]],
+        may_be_stored: Callable[[], bool],
+        ends_by_cancel: bool,
+    ) -> Result:
+        """Awaits a write. Only the cancellation by a revoke lets one finish that was sent."""
+        was_ended = self.ended.is_set()
+        try:
+            return await finish()
+        except asyncio.CancelledError:
+            if not may_be_stored():
+                raise
+            if ends_by_cancel and self.ended.is_set() and not was_ended:
+                await self._finish_after_revoke(finish)
+            else:
+                self.lose("a write was cancelled after it was sent", warn=True)
+            raise
+
+    async def _finish_append(self, future: asyncio.Future[Committed]) -> Committed:
         committed = await asyncio.shield(future)
         await self._await_table(committed.next_offset)
         return committed
+
+    async def _finish_txn(self, write: Write) -> list[Entry]:
+        ends: list[asyncio.Future[Any]] = [write.task, self.when_lost]
+        await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
+        if not write.task.done():
+            raise write.attempts.outcome(self._fenced())
+        try:
+            entries = write.task.result()
+        except UnknownOutcomeError as error:
+            self.lose(f"a txn has failed: {error}", warn=True)
+            raise
+        except ConflictError as error:
+            if write.is_fenced_by(error):
+                self.lose("a txn was fenced", warn=True)
+                raise self._fenced() from None
+            await self._await_table(number_of(error, "log_end"))
+            raise
+        await self._await_table(entries[-1].offset + 1)
+        return entries
 
     async def _await_table(self, offset: int) -> None:
         try:
@@ -286,13 +286,13 @@ class ShardCore:
         except TimeoutError:
             self.lose(f"its table has lacked an append for {_TABLE_LAG_SECONDS:g} s", warn=True)
 
-    async def _finish_after_revoke(self, future: asyncio.Future[Committed]) -> None:
+    async def _finish_after_revoke(self, finish: Callable[[], Awaitable[object]]) -> None:
         try:
-            # The lane itself ends after an unknown outcome.
+            # An unknown outcome itself ends all later writes.
             with contextlib.suppress(QuorumError):
-                await self._finish(future)
+                await finish()
         except asyncio.CancelledError:
-            self.lose("an append was cancelled after a revoke")
+            self.lose("a write was cancelled after a revoke")
             raise
 
     async def _reach(self, offset: int, gives_up: Callable[[], bool]) -> None:
