@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 import grpc
 
-from ._cursor import Cursor
+from ._cursor import Cursor, in_groups
 from ._errors import QuorumError, RecordsGoneError
 from ._feeds import Feed, Feeds
 from ._reader import Place, explain_reset
@@ -22,11 +22,15 @@ BATCH_RECORDS = 1000
 _BATCH_BYTES = 1 << 20
 
 
-def _size_of(record: Record) -> int:
-    size = len(record.key or b"") + len(record.value or b"")
-    for name, value in record.headers:
-        size += len(name) + len(value or b"")
-    return size
+def _sizes_of(records: list[Record]) -> list[int]:
+    return [
+        len(one.key or b"") + len(one.value or b"") + (_size_of_headers(one) if one.headers else 0)
+        for one in records
+    ]
+
+
+def _size_of_headers(record: Record) -> int:
+    return sum([len(name) + len(value or b"") for name, value in record.headers])
 
 
 def records_gone(text: str) -> RecordsGoneError:
@@ -135,7 +139,7 @@ class Backlog:
     def _on_events(self, events: list[Event | Position]) -> None:
         had_room, count = self._has_room(), len(self._records)
         try:
-            for event in events:
+            for event in in_groups(events):
                 if isinstance(event, Reset) and event.snapshot and not self.start and self._on_skip:
                     self._on_skip(event.offset)
                     return self._reopen_at(event.offset)
@@ -157,23 +161,28 @@ class Backlog:
         self._cursor, self._place = Cursor(old.topic, old.partition, start, True), Place(start)
         self._review()
 
-    def _accept(self, event: Event | Position) -> None:
-        if isinstance(event, Record):
-            if self._place.in_snapshot:
-                raise records_gone(
-                    "the group has no position, and a snapshot has replaced the records below "
-                    f"offset {self._snapshot_end}"
-                )
-            if self.start is None:
-                # Each epoch begins with a control record, so the record before has the same epoch.
-                self.start = Position(event.offset, event.leader_epoch, self._cursor.topic_id)
-            if self._end is None or event.offset < self._end:
-                self._records.append(event)
-                self._sizes.append(size := _size_of(event))
-                self._bytes += size
-        elif isinstance(event, SnapshotPiece):
+    def _accept_records(self, records: list[Record]) -> None:
+        if self._place.in_snapshot:
+            raise records_gone(
+                "the group has no position, and a snapshot has replaced the records below "
+                f"offset {self._snapshot_end}"
+            )
+        if self.start is None:
+            # Each epoch begins with a control record, so the record before has the same epoch.
+            self.start = Position(records[0].offset, records[0].leader_epoch, self._cursor.topic_id)
+        self._place.passed(records[-1])
+        if self._end is not None and records[-1].offset >= self._end:
+            records = [record for record in records if record.offset < self._end]
+        self._records += records
+        self._sizes += (sizes := _sizes_of(records))
+        self._bytes += sum(sizes)
+
+    def _accept(self, event: list[Record] | Event | Position) -> None:
+        if isinstance(event, list):
+            return self._accept_records(event)
+        if isinstance(event, SnapshotPiece):
             raise records_gone("the log begins with an uploaded snapshot")
-        elif isinstance(event, Reset):
+        if isinstance(event, Reset):
             if self.start is not None:
                 raise records_gone(f"the log {explain_reset(event)}")
             self._snapshot_end = event.offset

@@ -1,13 +1,16 @@
 """Turns the messages of Tail into events, and knows where the next stream must begin."""
 
+import itertools
 import math
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from datetime import datetime
+from typing import cast
 
 import grpc
 
 from ._errors import Failure
-from ._v1 import log_pb2, record_pb2
+from ._records import decode
+from ._v1 import log_pb2
 from ._values import (
     Event,
     Position,
@@ -23,16 +26,13 @@ from ._values import (
 )
 
 
-def _record_of(batch: record_pb2.RecordBatch, record: record_pb2.Record) -> Record:
-    has = record.HasField
-    return Record(
-        batch.base_offset + record.offset_delta,
-        record.key if has("key") else None,
-        record.value if has("value") else None,
-        tuple([(h.name, h.value if h.HasField("value") else None) for h in record.headers]),
-        record.timestamp_ms if has("timestamp_ms") else batch.base_timestamp_ms,
-        batch.leader_epoch,
-    )
+def in_groups(events: Iterable[Event | Position]) -> Iterator[list[Record] | Event | Position]:
+    """Yields consecutive records as one list."""
+    for kind, group in itertools.groupby(events, type):
+        if kind is Record:
+            yield cast(list[Record], list(group))
+        else:
+            yield from group
 
 
 class Cursor:
@@ -176,7 +176,7 @@ class Cursor:
         self, message: log_pb2.TailResponse.Records, epoch: int | None
     ) -> Iterator[Event | Position]:
         """A snapshot comes whole, because a part of it is the state at no offset."""
-        records = [_record_of(batch, one) for batch in message.batches for one in batch.records]
+        records = decode(message)
         if not records:
             return
         if self._held_reset is not None and message.HasField("next_offset"):
@@ -192,9 +192,12 @@ class Cursor:
     def _records(self, message: log_pb2.TailResponse.Records) -> Iterator[Record | Position]:
         first = 0 if self.position is None else self.position.offset
         end = math.inf if self._end is None else self._end
+        decoded, high = decode(message), 0
         for batch in message.batches:
-            records = [_record_of(batch, record) for record in batch.records]
-            records = [record for record in records if first <= record.offset < end]
+            low, high = high, high + len(batch.records)
+            records = decoded[low:high]
+            if records and not (first <= records[0].offset and records[-1].offset < end):
+                records = [record for record in records if first <= record.offset < end]
             if not records:
                 continue
             if self._open_batch not in (None, batch.base_offset) and self._delivered is not None:

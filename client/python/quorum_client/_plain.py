@@ -467,7 +467,7 @@ class Tail(TailBase):
         return self
 
     def __next__(self) -> Record:
-        record = self.poll(None)
+        record = self._take_record() or self.poll(None)
         if record is None:
             raise StopIteration
         return record
@@ -520,7 +520,7 @@ class TailMany(TailManyBase):
         return self
 
     def __next__(self) -> tuple[int, Record]:
-        taken = self.poll(None)
+        taken = self._core.take_record() or self.poll(None)
         if taken is None:
             raise StopIteration
         return taken

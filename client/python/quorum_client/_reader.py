@@ -160,21 +160,21 @@ class Place:
     def __init__(self, position: Position | None) -> None:
         self._position = position
         # The last record. Its position is made on demand, which is rare.
-        self._record: Record | None = None
+        self.record: Record | None = None
         self.in_snapshot = False
 
     @property
     def position(self) -> Position | None:
-        if self.in_snapshot or self._record is None:
+        if self.in_snapshot or self.record is None:
             return None if self.in_snapshot else self._position
         topic_id = None if self._position is None else self._position.topic_id
-        return Position(self._record.offset + 1, self._record.leader_epoch, topic_id)
+        return Position(self.record.offset + 1, self.record.leader_epoch, topic_id)
 
     def passed(self, event: Event | Position) -> None:
         if isinstance(event, Record):
-            self._record = event
+            self.record = event
         elif isinstance(event, Position):
-            self._position, self._record, self.in_snapshot = event, None, False
+            self._position, self.record, self.in_snapshot = event, None, False
         else:
             # A position follows a Reset without a snapshot, and the end of a snapshot.
             self.in_snapshot = True
@@ -219,17 +219,18 @@ class TailBase:
     def _take_record(self) -> Record | None:
         pending = self._inbox.pending
         while pending and not self._closed:
-            event = pending[0]
+            if type(event := pending[0]) is Record:
+                pending.popleft()
+                self._place.record, self._may_reset = event, False
+                if pending and type(pending[0]) is Position:
+                    self._settle()
+                return event
             # The event stays, so that the error repeats, and `events` can go on from here.
             if isinstance(event, SnapshotPiece):
                 raise self._gone("begins with an uploaded snapshot")
             if isinstance(event, Reset) and not self._may_reset:
                 raise self._gone(explain_reset(event))
             self._place.passed(pending.popleft())
-            if isinstance(event, Record):
-                self._may_reset = False
-                self._settle()
-                return event
         return None
 
     def _is_over(self) -> bool:
