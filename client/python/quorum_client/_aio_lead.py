@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncGenerator, Iterable
 
+from ._futures import AioSendFuture
 from ._kv_values import Condition, Entry, Put
 from ._rows import TableView
 from ._shard import ShardBase, ShardCore
@@ -73,10 +74,9 @@ class Shard(ShardBase):
     async def send(self, *records: NewRecord) -> asyncio.Future[Committed]:
         """Begins an append of all these records or none, and returns the future of its outcome.
         The first send that fails ends the shard, and all later appends are refused."""
-        future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
-        append = self._core.prepare_send(records, future)
-        if not self._core.producer.offer(append):
-            await self._core.producer.admit(append)
+        future = AioSendFuture()
+        if waiting := self._core.send(records, future):
+            await self._core.producer.admit(waiting)
         return future
 
     async def flush(self) -> None:

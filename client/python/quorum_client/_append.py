@@ -1,13 +1,16 @@
-"""One call's records on their way through a producer."""
+"""The records of one call, or of several sends, on their way through a producer."""
 
 import asyncio
 import concurrent.futures
 import copy
+import functools
+import weakref
+from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, TypeAlias
 
 from ._errors import QuorumError
-from ._v1 import record_pb2
+from ._futures import AnyFuture, AnySendFuture, claim
 from ._values import Committed, Position
 
 
@@ -17,11 +20,14 @@ class Append:
 
     topic: str
     partition: int | None
-    records: list[record_pb2.Record]
+    # The key of the first record, which chooses the partition.
+    key: bytes | None
+    # Each is a result of `encode`.
+    records: list[bytes]
     size: int
     expected_offset: int | None
     deadline: float
-    future: asyncio.Future[Any] | concurrent.futures.Future[Any]
+    future: AnyFuture
     # True if the caller waits for the outcome, so that `flush` need not report it.
     awaited: bool
     # For a compare-and-set: the position of its read. The condition then covers only the keys.
@@ -30,6 +36,8 @@ class Append:
     claimed: bool | None = None
     # True for a send on which later appends may depend, so it needs an outcome even if cancelled.
     irrevocable: bool = False
+
+    calls = 1
 
     @property
     def is_withdrawn(self) -> bool:
@@ -42,11 +50,11 @@ class Append:
     def claim(self) -> bool:
         """Returns False if the caller has cancelled the append in time."""
         if self.claimed is None:
-            if isinstance(self.future, asyncio.Future):
-                self.claimed = not self.future.cancelled()
-            else:
-                self.claimed = self.future.set_running_or_notify_cancel()
+            self.claimed = claim(self.future)
         return self.claimed
+
+    def split(self) -> list["Append"]:
+        return [self]
 
     def decide(self, outcome: Committed | QuorumError | None) -> None:
         if self.future.done():
@@ -60,3 +68,80 @@ class Append:
                 asyncio.Future.exception(self.future)
         else:
             self.future.set_result(outcome)
+
+
+class Run:
+    """Consecutive sends of one record each to a partition, which pass the lane as one append.
+
+    A run can only commit. Before one of its sends fails or is withdrawn, the lane splits it. The
+    run holds its futures weakly, because most programs drop them, and they then need no outcome.
+    Sends join under the producer's lock, until the event loop takes the run.
+    """
+
+    awaited = goes_alone = is_withdrawn = False
+    expected_offset = read_at = None
+
+    def __init__(self, topic: str, deadline: float, open_until: float, irrevocable: bool) -> None:
+        self.topic = topic
+        self.deadline = deadline
+        self.open_until = open_until
+        self.irrevocable = irrevocable
+        self.size = 0
+        self._sends: list[tuple[bytes, weakref.ref[AnySendFuture]]] = []
+        self._kept: list[AnySendFuture] = []
+        # The indexes of the sends that were cancelled in time. None until the run is claimed.
+        self._cancelled: set[int] | None = set() if irrevocable else None
+
+    def add(self, record: bytes, future: AnySendFuture) -> None:
+        if self.irrevocable:
+            claim(future)
+        future._keeper = self._kept
+        send = record, weakref.ref(future)
+        self.size += len(record)
+        # In one step, so that Ctrl-C cannot part a record from its future.
+        self._sends.append(send)
+
+    @property
+    def calls(self) -> int:
+        return len(self._sends)
+
+    @functools.cached_property
+    def records(self) -> list[bytes]:
+        return [record for record, _ in self._sends]
+
+    def claim(self) -> bool:
+        """Returns False if the caller has cancelled any send in time."""
+        if self._cancelled is None:
+            self._cancelled = {index for index, future in self._futures() if not claim(future)}
+        return not self._cancelled
+
+    def split(self) -> list[Append]:
+        parts = []
+        for index, (record, reference) in enumerate(self._sends):
+            future: Any = reference() or concurrent.futures.Future()
+            claimed = None if self._cancelled is None else index not in self._cancelled
+            parts.append(Append(self.topic, None, None, [record], len(record), None, self.deadline,
+                                future, False, None, claimed, self.irrevocable))
+        self._kept.clear()
+        return parts
+
+    def decide(self, all_sends: Committed) -> None:
+        partition, offset = all_sends.partition, all_sends.offset
+        epoch, topic_id = all_sends.leader_epoch, all_sends.topic_id
+        for index, future in self._futures():
+            if not future.done():
+                own = Committed(self.topic, partition, offset + index, 1, epoch, topic_id)
+                future.set_result(own)
+        self._kept.clear()
+
+    def _futures(self) -> list[tuple[int, AnySendFuture]]:
+        """Those that still exist, with their indexes."""
+        sends = enumerate(self._sends)
+        return [(index, future) for index, (_, weak) in sends if (future := weak()) is not None]
+
+
+Queued: TypeAlias = Append | Run
+
+
+def split_all(appends: Iterable[Queued]) -> list[Append]:
+    return [part for append in appends for part in append.split()]

@@ -29,7 +29,7 @@ from dataclasses import dataclass
 
 import grpc
 
-from ._append import Append
+from ._append import Append, Queued, Run, split_all
 from ._attempts import Attempts, Kind, is_retryable, send_seconds_min
 from ._errors import ConflictError, Failure, QuorumError, RefusedError, refused, unknown
 from ._gatherer import Batch, Commit, Gatherer
@@ -69,7 +69,8 @@ class Shared:
     batch_bytes_max: int
     # The first answer that names the id of a topic binds the producer to it.
     topic_ids: dict[str, int]
-    on_decided: Callable[[Sequence[Append], QuorumError | None], None]
+    on_decided: Callable[[Sequence[Queued]], None]
+    on_failed: Callable[[Sequence[Append], QuorumError], None]
     granted: Granted | None
 
 
@@ -111,7 +112,7 @@ class Lane:
         self._shared = shared
         self._topic = topic
         self._partition = partition
-        self._queue: collections.deque[Append] = collections.deque()
+        self._queue: collections.deque[Queued] = collections.deque()
         self._task: asyncio.Task[None] | None = None
         self._stamp: log_pb2.ProducerStamp | None = None
         self._init_error: QuorumError | None = None
@@ -125,6 +126,7 @@ class Lane:
         self._commits = False
         # Limits the next batch while the lane searches the append that a node has refused.
         self._appends_max: int | None = None
+        # These count calls.
         self.added = 0
         self.decided = 0
         # The value of `added` after the last send.
@@ -139,8 +141,8 @@ class Lane:
                 base_sequence=0,
             )
 
-    def add(self, append: Append) -> None:
-        self.added += 1
+    def add(self, append: Queued) -> None:
+        self.added += append.calls
         if not append.awaited:
             self.last_send = self.added
         self._undecided_bytes += append.size
@@ -198,7 +200,7 @@ class Lane:
             late = RefusedError(
                 "the append could not be sent in time", grpc.StatusCode.DEADLINE_EXCEEDED
             )
-            self._refuse(self._queue.popleft(), self._init_error or late)
+            self._refuse_first(self._init_error or late)
         return bool(self._queue)
 
     async def _init(self) -> None:
@@ -217,7 +219,7 @@ class Lane:
             self._init_error = error
             if is_retryable(error) and not self._shared.nodes.closed:
                 # The appends behind the first one have more time.
-                self._refuse(self._queue.popleft(), error)
+                self._refuse_first(error)
                 await asyncio.sleep(_PAUSE_SECONDS)
             else:
                 self._refuse_queue(error)
@@ -232,9 +234,9 @@ class Lane:
             producer_id=answer.producer_id, producer_epoch=answer.producer_epoch, base_sequence=0
         )
 
-    def _take(self) -> list[Append]:
+    def _take(self) -> list[Queued]:
         """Takes the appends of the next batch from the queue."""
-        taken: list[Append] = []
+        taken: list[Queued] = []
         size = 0
         # The batch fails at the deadline of its first append, which must not cut the others short.
         latest = self._queue[0].deadline + self._shared.timeout / 10
@@ -243,10 +245,13 @@ class Lane:
             full = size + append.size > self._shared.batch_bytes_max or append.deadline > latest
             if taken and (append.goes_alone or full or append.is_withdrawn or not append.claim()):
                 break
+            if isinstance(append, Run) and not append.claim():
+                self._queue.extendleft(reversed(self._queue.popleft().split()))
+                continue
             self._queue.popleft()
-            if not append.claim() or not append.records:
+            if isinstance(append, Append) and not (append.claim() and append.records):
                 append.decide(None)
-                self._note([append], None)
+                self._note([append])
                 continue
             taken.append(append)
             size += append.size
@@ -270,14 +275,14 @@ class Lane:
         return True
 
     def _batch_of(
-        self, appends: list[Append], stamp: log_pb2.ProducerStamp, topic_id: int | None
+        self, appends: list[Queued], stamp: log_pb2.ProducerStamp, topic_id: int | None
     ) -> Batch:
         entry = log_pb2.AppendBatchRequest.Partition(
             partition=self._partition,
-            records=[record for append in appends for record in append.records],
             expected_offset=appends[0].expected_offset,
             producer=stamp,
         )
+        entry.MergeFromString(b"".join([b"".join(append.records) for append in appends]))
         if (read_at := appends[0].read_at) is not None:
             entry.same_keys = True
             if read_at.last_epoch:
@@ -300,7 +305,7 @@ class Lane:
             outcome = correct_outcome(
                 error, stamp.base_sequence, flight.appends[0].expected_offset, entry.same_keys
             )
-            await self._on_failed(flight.appends, stamp, outcome)
+            await self._on_failed(split_all(flight.appends), stamp, outcome)
         else:
             self._window.flights.popleft()
             self._window.note_commit(flight, commit)
@@ -404,13 +409,13 @@ class Lane:
 
     # --- outcomes ---
 
-    def _on_committed(self, appends: list[Append], commit: Commit) -> None:
+    def _on_committed(self, appends: list[Queued], commit: Commit) -> None:
         topic_id = commit.topic_id if commit.HasField("topic_id") else None
         if topic_id is not None:
             self._shared.topic_ids.setdefault(self._topic, topic_id)
         self._appends_max = 2 * len(appends) if len(appends) == self._appends_max else None
         # Before the callbacks of the futures run, so that there is room if they send again.
-        self._note(appends, None)
+        self._note(appends)
         offset, epoch = commit.base_offset, commit.leader_epoch
         for append in appends:
             count = len(append.records)
@@ -469,16 +474,19 @@ class Lane:
 
     def _refuse_queue(self, cause: QuorumError) -> None:
         while self._queue:
-            self._refuse(self._queue.popleft(), cause)
+            self._refuse_first(cause)
 
-    def _refuse(self, append: Append, cause: QuorumError) -> None:
+    def _refuse_first(self, cause: QuorumError) -> None:
+        append, *rest = self._queue.popleft().split()
+        self._queue.extendleft(reversed(rest))
         if append.claim() and not append.is_withdrawn:
             # A request for an id may have fenced others, but records that wait are not in the log.
             self._fail([append], refused(cause) if append.records else cause)
         else:
-            self._note([append], None)
+            self._note([append])
 
-    def _fail(self, appends: list[Append], error: QuorumError) -> None:
+    def _fail(self, queued: Sequence[Queued], error: QuorumError) -> None:
+        appends = split_all(queued)
         stops = self._end is None and any(append.irrevocable for append in appends)
         if stops:
             self._end = RefusedError(
@@ -487,13 +495,14 @@ class Lane:
             )
             if self._shared.granted is not None:
                 self._shared.granted.on_end(error, False)
-        self._note(appends, error)
+        self._shared.on_failed(appends, error)
+        self._note(appends)
         for append in appends:
             append.decide(error)
         if stops and self._end is not None:
             self._refuse_queue(self._end)
 
-    def _note(self, appends: list[Append], error: QuorumError | None) -> None:
-        self.decided += len(appends)
+    def _note(self, appends: Sequence[Queued]) -> None:
+        self.decided += sum(append.calls for append in appends)
         self._undecided_bytes -= sum(append.size for append in appends)
-        self._shared.on_decided(appends, error)
+        self._shared.on_decided(appends)

@@ -31,8 +31,12 @@ def partition_of_key(key: Data, partitions: int) -> int:
     For a topic with key.partitioner=prefix, pass only the key's first component, such as a tenant.
     """
     check_int("partitions", partitions, 1, _MASK)
+    return _partition_of(to_bytes("key", key), partitions)
+
+
+def _partition_of(key: bytes, partitions: int) -> int:
     # Kafka drops the sign bit. The absolute value would give other partitions.
-    return (murmur2(to_bytes("key", key)) & 0x7FFFFFFF) % partitions
+    return (murmur2(key) & 0x7FFFFFFF) % partitions
 
 
 def first_component(key: bytes) -> bytes:
@@ -53,7 +57,9 @@ class Partitioner:
         return cls(count, config.get("key.partitioner") == "prefix")
 
     def partition_of(self, key: bytes) -> int:
-        return partition_of_key(first_component(key) if self.by_prefix else key, self.count)
+        if self.count == 1:
+            return 0
+        return _partition_of(first_component(key) if self.by_prefix else key, self.count)
 
 
 def note_hashed(state: KeyState, partitioner: Partitioner) -> None:

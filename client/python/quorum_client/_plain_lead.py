@@ -10,6 +10,7 @@ from concurrent.futures import Future, wait
 from typing import Any
 
 from ._client import ClientCore
+from ._futures import SendFuture
 from ._kv_values import Condition, Entry, Put
 from ._member import LeadOptions, Member
 from ._rows import TableView
@@ -119,10 +120,9 @@ class Shard(ShardBase):
         shard again after a pause. A partition that is asked back moves only after its sends have
         their outcomes."""
         self._thread.check_process()
-        future: Future[Committed] = Future()
-        append = self._core.prepare_send(records, future)
-        if not self._core.producer.offer(append):
-            self._thread.run(self._core.producer.admit(append))
+        future = SendFuture()
+        if waiting := self._core.send(records, future):
+            self._thread.run(self._core.producer.admit(waiting))
         return future
 
     def flush(self) -> None:

@@ -7,9 +7,9 @@ from typing import Any, Self
 
 from ._append import Append
 from ._client import ClientCore
+from ._futures import SendFuture
 from ._producer import ProducerCore
 from ._thread import LoopThread
-from ._unheard import SendFuture
 from ._values import Committed, Data, Headers, KeyState, NewRecord
 
 
@@ -58,9 +58,12 @@ class Producer:
         Raises:
             RefusedError: The producer has not taken the append, for example for lack of room.
         """
+        self._thread.check_process()
         future = SendFuture()
-        records = [NewRecord(value, key, headers, timestamp_ms)]
-        self._admit(self._core.prepare(topic, partition, records, expected_offset, future, False))
+        if waiting := self._core.send(
+            topic, partition, key, value, headers, timestamp_ms, expected_offset, future
+        ):
+            self._thread.run(self._core.admit(waiting))
         return future
 
     def append(
@@ -148,11 +151,6 @@ class Producer:
     ) -> None:
         self._thread.run(self._client.end_block(kind, self._core))
 
-    def _admit(self, append: Append) -> None:
-        self._thread.check_process()
-        if not self._core.offer(append):
-            self._thread.run(self._core.admit(append))
-
     def _wait(
         self, topic: str, partition: int | None, records: list[NewRecord] | None, offset: int | None
     ) -> Any:
@@ -161,7 +159,8 @@ class Producer:
     def _await(self, append: Append) -> Any:
         self._thread.check_may_wait()
         try:
-            self._admit(append)
+            if not self._core.offer(append):
+                self._thread.run(self._core.admit(append))
             return append.future.result()
         finally:
             append.future.cancel()

@@ -1,30 +1,31 @@
 """The producer behind both interfaces: its memory, its choice of partitions, and its end."""
 
 import asyncio
-import concurrent.futures
 import copy
 import logging
 import random
 import threading
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from typing import Any
 
 import grpc
 
-from ._append import Append
+from ._append import Append, Queued, Run
 from ._attempts import Attempts, Kind
 from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed, invalid
+from ._futures import AnyFuture, AnySendFuture
 from ._gatherer import Gatherer
 from ._lane import Granted, Lane, Shared
 from ._link import DESCRIBE_TOPIC
 from ._nodes import Nodes
 from ._partitioner import Partitioner, hashed_by
+from ._records import encode
 from ._stalls import Stalls
 from ._unheard import Unheard
-from ._v1 import admin_pb2, record_pb2
+from ._v1 import admin_pb2
 from ._values import (
     Data,
+    Headers,
     KeyState,
     NewRecord,
     check_int,
@@ -35,7 +36,6 @@ from ._values import (
     check_timeout,
     check_type,
     items_of,
-    naming,
     to_bytes,
 )
 
@@ -45,33 +45,21 @@ BUFFER_BYTES = 32 << 20
 BATCH_BYTES = 512 << 10
 # gRPC refuses a request above 16 MiB without a proof, which would make the outcome unknown.
 _APPEND_BYTES_MAX = (16 << 20) - (64 << 10)
-# The tag and the length of a record in a request.
-_FRAME_BYTES = 5
-# The memory of the objects around an append, such as its future, each record and each header.
-_APPEND_OVERHEAD_BYTES = 2200
-_RECORD_OVERHEAD_BYTES = 700
-_HEADER_OVERHEAD_BYTES = 130
+# The memory of the objects around a call, such as its future, and around each record.
+_CALL_OVERHEAD_BYTES = 2200
+_RECORD_OVERHEAD_BYTES = 200
+# A run takes sends up to this size. They share its deadline, so it takes them only for this share
+# of the timeout.
+_RUN_BYTES_MAX = 64 << 10
+_RUN_TIMEOUT_SHARE = 0.01
 # Records without a key go to one partition until they have this size, so that they share batches.
 _TURN_BYTES = 16 << 10
 
 
-def _encode(new: NewRecord) -> record_pb2.Record:
-    if not isinstance(new, NewRecord):
-        raise TypeError(f"a record must be a NewRecord, not {type(new).__name__}")
-    record = record_pb2.Record()
-    if new.key is not None:
-        record.key = to_bytes("key", new.key)
-    if new.value is not None:
-        record.value = to_bytes("value", new.value)
-    if new.timestamp_ms is not None:
-        record.timestamp_ms = check_int("timestamp_ms", new.timestamp_ms, -(2**63), 2**63 - 1)
-    if new.headers:
-        pairs = new.headers.items() if isinstance(new.headers, Mapping) else new.headers
-        with naming("headers"):
-            for name, value in pairs:
-                data = None if value is None else to_bytes("a value", value)
-                record.headers.add(name=name, value=data)
-    return record
+def _key_of(record: NewRecord) -> bytes | None:
+    if not isinstance(record, NewRecord):
+        raise TypeError(f"a record must be a NewRecord, not {type(record).__name__}")
+    return None if record.key is None else to_bytes("key", record.key)
 
 
 def _check_topic_ids(topic_ids: Mapping[str, int]) -> dict[str, int]:
@@ -93,23 +81,22 @@ def check_request_size(what: str, size: int) -> None:
         )
 
 
-def _check_partition_of_also(state: KeyState, also: Sequence[record_pb2.Record]) -> None:
-    """A program whose get hashes keys would not find one in another partition."""
-    if (partitioner := hashed_by(state)) is None:
-        return
-    for number, record in enumerate(also):
-        if (home := partitioner.partition_of(record.key)) != state.partition:
+def _check_also(state: KeyState, also: Sequence[NewRecord]) -> None:
+    partitioner = hashed_by(state)
+    for number, key in enumerate(map(_key_of, also)):
+        if key is None:
+            raise ValueError("each record of also needs a key")
+        # A program whose get hashes keys would not find one in another partition.
+        if partitioner and (home := partitioner.partition_of(key)) != state.partition:
             raise invalid(
                 f"the key of also[{number}] hashes to partition {home}, but the batch goes to "
                 f"{state.topic}:{state.partition}; name that partition in every get of both keys"
             )
 
 
-def _memory_of(append: Append) -> int:
-    memory = append.size + _APPEND_OVERHEAD_BYTES
-    for record in append.records:
-        memory += _RECORD_OVERHEAD_BYTES + _HEADER_OVERHEAD_BYTES * len(record.headers)
-    return memory
+def _memory_of(append: Queued) -> int:
+    overhead = _CALL_OVERHEAD_BYTES * append.calls + _RECORD_OVERHEAD_BYTES * len(append.records)
+    return append.size + overhead
 
 
 class _Partitions:
@@ -123,18 +110,18 @@ class _Partitions:
         self._turn = random.randrange(self.count)
         self._turn_bytes = 0
 
-    def choose(self, append: Append) -> int:
-        if append.records[0].HasField("key"):
+    def choose(self, key: bytes | None, size: int) -> int:
+        if key is not None:
             self.has_hashed = True
-            return self._partitioner.partition_of(append.records[0].key)
+            return self._partitioner.partition_of(key)
         if self._turn_bytes >= _TURN_BYTES:
             self._turn, self._turn_bytes = (self._turn + 1) % self.count, 0
-        self._turn_bytes += append.size
+        self._turn_bytes += size
         return self._turn
 
 
 class ProducerCore:
-    """Any thread may call `prepare`, `prepare_update` and `offer`. All else runs in the loop."""
+    """Any thread may call `send`, `offer` and the two `prepare`. All else runs in the loop."""
 
     def __init__(
         self,
@@ -157,8 +144,10 @@ class ProducerCore:
             check_int("batch_bytes_max", batch_bytes_max, 1, _APPEND_BYTES_MAX),
             _check_topic_ids(topic_ids or {}),
             self._on_decided,
+            self._on_failed,
             granted,
         )
+        self._run_bytes_max = min(_RUN_BYTES_MAX, batch_bytes_max)
         self._lanes: dict[tuple[str, int], Lane] = {}
         self._failure: QuorumError | None = None
         self._unheard = Unheard(loop)
@@ -169,10 +158,35 @@ class ProducerCore:
         # Guards the members below.
         self._lock = threading.Lock()
         self._partitions: dict[str, _Partitions] = {}
-        self._inbox: list[tuple[int, Append]] = []
+        self._inbox: list[tuple[int, Queued]] = []
+        # By topic and partition, the runs in the inbox that no other append follows.
+        self._runs: dict[tuple[str, int], Run] = {}
         self._held_bytes = 0
         self._waiting = 0
         self._closed: RefusedError | None = None
+
+    def send(
+        self,
+        topic: str,
+        partition: int | None,
+        key: Data | None,
+        value: Data | None,
+        headers: Headers,
+        timestamp_ms: int | None,
+        expected_offset: int | None,
+        future: AnySendFuture,
+    ) -> Append | None:
+        """Takes a send of one record if that needs no wait. Otherwise `admit` the result."""
+        if key is not None and type(key) is not bytes:
+            key = to_bytes("key", key)
+        record = encode(key, value, headers, timestamp_ms)
+        # Only a new run checks its topic and partition, and True or 1.0 would find the run of 1.
+        is_plain = type(topic) is str and (partition is None or type(partition) is int)
+        if is_plain and expected_offset is None and len(record) <= self._run_bytes_max:
+            if self._join_run(topic, partition, key, record, future):
+                return None
+        append = self._append_of(topic, partition, key, [record], expected_offset, future, False)
+        return None if self.offer(append) else append
 
     def prepare(
         self,
@@ -180,47 +194,26 @@ class ProducerCore:
         partition: int | None,
         records: Iterable[NewRecord] | None,
         expected_offset: int | None,
-        future: asyncio.Future[Any] | concurrent.futures.Future[Any],
+        future: AnyFuture,
         awaited: bool,
     ) -> Append:
         """Checks and encodes an append. Without `records`, it only asks for the producer's id."""
-        check_text("topic", topic)
-        encoded = [] if records is None else [_encode(record) for record in records]
-        if records is not None and not encoded:
+        given = list(records or ())
+        if records is not None and not given:
             raise ValueError("an append needs at least one record")
-        if partition is not None:
-            check_partition(partition)
-        elif len(encoded) != 1:
-            raise ValueError("this call needs a partition")
-        if expected_offset is not None:
-            check_offset("expected_offset", expected_offset)
-            if partition is None and not encoded[0].HasField("key"):
-                raise ValueError("expected_offset needs a partition or a key")
-        size = _FRAME_BYTES * len(encoded)
-        for record in encoded:
-            size += record.ByteSize()
-        check_request_size("append", size)
-        deadline = time.monotonic() + self._shared.timeout
-        append = Append(topic, partition, encoded, size, expected_offset, deadline, future, awaited)
-        if self._shared.name is not None and not awaited:
-            append.irrevocable = append.claim()
-        return append
+        encoded = [encode(_key_of(one), one.value, one.headers, one.timestamp_ms) for one in given]
+        key = _key_of(given[0]) if given else None
+        return self._append_of(topic, partition, key, encoded, expected_offset, future, awaited)
 
     def prepare_update(
-        self,
-        state: KeyState,
-        value: Data | None,
-        also: Iterable[NewRecord],
-        future: asyncio.Future[Any] | concurrent.futures.Future[Any],
+        self, state: KeyState, value: Data | None, also: Iterable[NewRecord], future: AnyFuture
     ) -> Append:
         """Like `prepare`, for a compare-and-set."""
         check_type("state", state, KeyState)
         read_at = check_position("the position of state", state.position)
-        records = [NewRecord(value, state.key), *also]
+        records = [NewRecord(value, to_bytes("the key of state", state.key)), *also]
         append = self.prepare(state.topic, state.partition, records, read_at.offset, future, True)
-        if not all(record.HasField("key") for record in append.records):
-            raise ValueError("each record of also needs a key")
-        _check_partition_of_also(state, append.records[1:])
+        _check_also(state, records[1:])
         append.read_at = read_at
         return append
 
@@ -242,20 +235,15 @@ class ProducerCore:
         """Takes the append if that needs no wait. Otherwise call `admit`."""
         memory = _memory_of(append)
         with self._lock:
-            if self._closed is not None:
-                raise copy.copy(self._closed)
-            full = self._held_bytes > 0 and self._held_bytes + memory > self._buffer_bytes_max
-            if full or (self._waiting and not in_turn):
+            if not self._has_room(memory, in_turn):
                 return False
-            partition = append.partition
-            if partition is None:
+            if (partition := append.partition) is None:
                 if append.topic not in self._partitions:
                     return False
-                partition = self._partitions[append.topic].choose(append)
-            if not self._inbox:
-                self._loop.call_soon_threadsafe(self._distribute)
+                partition = self._partitions[append.topic].choose(append.key, append.size)
+            self._runs.pop((append.topic, partition), None)
+            self._post(partition, append)
             self._held_bytes += memory
-            self._inbox.append((partition, append))
         return True
 
     async def admit(self, append: Append) -> None:
@@ -318,6 +306,82 @@ class ProducerCore:
         self._notify_all()
         return tasks if self._shared.granted else tasks + self._shared.gatherer.close()
 
+    def _append_of(
+        self,
+        topic: str,
+        partition: int | None,
+        key: bytes | None,
+        records: list[bytes],
+        expected_offset: int | None,
+        future: AnyFuture,
+        awaited: bool,
+    ) -> Append:
+        check_text("topic", topic)
+        if partition is not None:
+            check_partition(partition)
+        elif len(records) != 1:
+            raise ValueError("this call needs a partition")
+        if expected_offset is not None:
+            check_offset("expected_offset", expected_offset)
+            if partition is None and key is None:
+                raise ValueError("expected_offset needs a partition or a key")
+        check_request_size("append", size := sum(map(len, records)))
+        deadline = time.monotonic() + self._shared.timeout
+        append = Append(
+            topic, partition, key, records, size, expected_offset, deadline, future, awaited
+        )
+        if self._shared.name is not None and not awaited:
+            append.irrevocable = append.claim()
+        return append
+
+    def _join_run(
+        self,
+        topic: str,
+        partition: int | None,
+        key: bytes | None,
+        record: bytes,
+        future: AnySendFuture,
+    ) -> bool:
+        """Like `offer`, but the send joins the partition's last run, or begins the next."""
+        size = len(record)
+        memory = size + _CALL_OVERHEAD_BYTES + _RECORD_OVERHEAD_BYTES
+        with self._lock:
+            if not self._has_room(memory, False):
+                return False
+            if partition is None:
+                if topic not in self._partitions:
+                    return False
+                partition = self._partitions[topic].choose(key, size)
+            run, now = self._runs.get((topic, partition)), time.monotonic()
+            if run is not None and run.size + size <= self._run_bytes_max and now < run.open_until:
+                run.add(record, future)
+            else:
+                self._begin_run(topic, partition, record, future)
+            self._held_bytes += memory
+        return True
+
+    def _begin_run(self, topic: str, partition: int, record: bytes, future: AnySendFuture) -> None:
+        place = check_text("topic", topic), check_partition(partition)
+        now, timeout = time.monotonic(), self._shared.timeout
+        irrevocable = self._shared.name is not None
+        run = Run(topic, now + timeout, now + _RUN_TIMEOUT_SHARE * timeout, irrevocable)
+        run.add(record, future)
+        # In this order, no later send can join the wrong run after Ctrl-C.
+        self._runs.pop(place, None)
+        self._post(partition, run)
+        self._runs[place] = run
+
+    def _has_room(self, memory: int, in_turn: bool) -> bool:
+        if self._closed is not None:
+            raise copy.copy(self._closed)
+        fits = self._held_bytes + memory <= self._buffer_bytes_max or self._held_bytes <= 0
+        return fits and (in_turn or not self._waiting)
+
+    def _post(self, partition: int, append: Queued) -> None:
+        if not self._inbox:
+            self._loop.call_soon_threadsafe(self._distribute)
+        self._inbox.append((partition, append))
+
     async def _within_deadline(self, append: Append, wait: Callable[[], Awaitable[bool]]) -> None:
         try:
             async with asyncio.timeout(append.deadline - time.monotonic()):
@@ -342,7 +406,7 @@ class ProducerCore:
 
     def _distribute(self) -> None:
         with self._lock:
-            inbox, self._inbox = self._inbox, []
+            inbox, self._inbox, self._runs = self._inbox, [], {}
         for partition, append in inbox:
             lane = self._lanes.get((append.topic, partition))
             if lane is None:
@@ -350,11 +414,14 @@ class ProducerCore:
                 self._lanes[append.topic, partition] = lane
             lane.add(append)
 
-    def _on_decided(self, appends: Sequence[Append], error: QuorumError | None) -> None:
+    def _on_decided(self, appends: Sequence[Queued]) -> None:
         memory = sum(map(_memory_of, appends))
         with self._lock:
             self._held_bytes -= memory
-        if error is not None and not all(append.awaited for append in appends):
+        self._notify_all()
+
+    def _on_failed(self, appends: Sequence[Append], error: QuorumError) -> None:
+        if not all(append.awaited for append in appends):
             # A refusal must not hide that another append may be in the log.
             graver = isinstance(error, UnknownOutcomeError)
             if self._failure is None or (graver and isinstance(self._failure, RefusedError)):
@@ -362,7 +429,6 @@ class ProducerCore:
             # A member logs for its shards, and a program that ends its producer knows the result.
             if self._shared.granted is None and not self._closed:
                 self._unheard.add((append for append in appends if not append.awaited), error)
-        self._notify_all()
 
     def _notify_all(self) -> None:
         self._changed.set()

@@ -1,14 +1,13 @@
 """One grant of a partition to a member, and the rules for its writes."""
 
 import asyncio
-import concurrent.futures
 import contextlib
 import copy
 import functools
 import logging
 import threading
 import time
-from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -17,6 +16,7 @@ import grpc
 from ._append import Append
 from ._barrier import Barrier
 from ._errors import ConflictError, FencedError, QuorumError, RefusedError, UnknownOutcomeError
+from ._futures import AnySendFuture
 from ._kv_values import Entry
 from ._lane import number_of
 from ._link import Overdue
@@ -205,16 +205,16 @@ class ShardCore:
         finally:
             write.task.cancel()
 
-    def prepare_send(
-        self,
-        records: Iterable[NewRecord],
-        future: asyncio.Future[Committed] | concurrent.futures.Future[Committed],
-    ) -> Append:
-        """Any thread may call this."""
+    def send(self, records: Sequence[NewRecord], future: AnySendFuture) -> Append | None:
+        """As `ProducerCore.send`. Any thread may call this."""
         self._has_sent = True
-        return self.producer.prepare(
-            self.topic, self.grant.partition, records, None, future, awaited=False
-        )
+        topic, partition = self.topic, self.grant.partition
+        if len(records) == 1 and isinstance(one := records[0], NewRecord):
+            return self.producer.send(
+                topic, partition, one.key, one.value, one.headers, one.timestamp_ms, None, future
+            )
+        append = self.producer.prepare(topic, partition, records, None, future, awaited=False)
+        return None if self.producer.offer(append) else append
 
     async def flush(self) -> None:
         await self.producer.flush(check=True)

@@ -2,66 +2,16 @@
 
 import asyncio
 import collections
-import concurrent.futures
 import logging
-from collections.abc import Generator, Iterable
-from typing import Any
+from collections.abc import Iterable
 
 from ._append import Append
 from ._errors import QuorumError
-from ._values import Committed
+from ._futures import AnyFuture, is_heard
 
 _LOG = logging.getLogger("quorum_client")
 # The time in which a program may pick up a failure. It also limits the rate of lines.
 _UNHEARD_SECONDS = 1.0
-
-
-class SendFuture(concurrent.futures.Future[Committed]):
-    """Notes whether its outcome was read. A callback counts as reading."""
-
-    _heard = False
-
-    def result(self, timeout: float | None = None) -> Committed:
-        self.exception(timeout)
-        return super().result()
-
-    def exception(self, timeout: float | None = None) -> BaseException | None:
-        error = super().exception(timeout)
-        self._heard = True
-        return error
-
-    def add_done_callback(self, fn: Any) -> None:
-        self._heard = True
-        super().add_done_callback(fn)
-
-
-class AioSendFuture(asyncio.Future[Committed]):
-    """Like SendFuture. `await` counts as reading too."""
-
-    _heard = False
-
-    def result(self) -> Committed:
-        self.exception()
-        return super().result()
-
-    def exception(self) -> BaseException | None:
-        error = super().exception()
-        self._heard = True
-        return error
-
-    def add_done_callback(self, fn: Any, /, **options: Any) -> None:
-        self._heard = True
-        super().add_done_callback(fn, **options)
-
-    def __await__(self) -> Generator[Any, None, Committed]:
-        self._heard = True
-        return super().__await__()
-
-
-def _is_heard(future: Any) -> bool:
-    # A future that was cancelled after its append was sent never gets the outcome.
-    is_send = isinstance(future, SendFuture | AioSendFuture)
-    return is_send and future._heard and not future.cancelled()
 
 
 class Unheard:
@@ -70,7 +20,7 @@ class Unheard:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         # The time at which each is due, its future, its topic and its error; the oldest first.
-        self._failed: collections.deque[tuple[float, object, str, QuorumError]]
+        self._failed: collections.deque[tuple[float, AnyFuture, str, QuorumError]]
         self._failed = collections.deque()
         self._timer: asyncio.TimerHandle | None = None
 
@@ -90,7 +40,7 @@ class Unheard:
         self._timer, now, lost = None, self._loop.time(), []
         while self._failed and self._failed[0][0] <= now:
             _, future, topic, error = self._failed.popleft()
-            if not _is_heard(future):
+            if not is_heard(future):
                 lost.append((topic, error))
         if lost:
             _LOG.error("no flush has reported %d failed sends; the first, to %s: %s",

@@ -12,7 +12,7 @@ import math
 import time
 from dataclasses import dataclass, field
 
-from ._append import Append
+from ._append import Queued
 from ._gatherer import Batch, Commit
 
 _BATCHES_MAX = 5
@@ -25,7 +25,7 @@ _NEAR_SECONDS = 0.01
 
 @dataclass(eq=False, slots=True)
 class Flight:
-    appends: list[Append]
+    appends: list[Queued]
     batch: Batch
     # The one attempt of a batch that was sent behind another, until the lane has seen its result.
     ahead: asyncio.Future[Commit] | None = None

@@ -36,6 +36,7 @@ from ._client import ClientCore
 from ._consume_values import Batch, ConsumeOptions, GroupStart, calls_in_task
 from ._consumer import Consumer
 from ._credentials import Credentials, Path, Tls, Token
+from ._futures import AioSendFuture
 from ._key_stub import AioKeyStub as KeyStub
 from ._member import LeadOptions
 from ._producer import BATCH_BYTES, BUFFER_BYTES, ProducerCore
@@ -44,7 +45,6 @@ from ._rows import TABLE_BYTES, TableView
 from ._shard import ShardCore
 from ._table import TableCore
 from ._tail_many import ManyCore, Starts, TailManyBase
-from ._unheard import AioSendFuture
 from ._values import (
     Committed,
     Data,
@@ -346,8 +346,12 @@ class Producer:
 
         `flush` reports a failure, so the future may be dropped.
         """
-        records = [NewRecord(value, key, headers, timestamp_ms)]
-        return await self._admit(topic, partition, records, expected_offset, awaited=False)
+        future = AioSendFuture()
+        if waiting := self._core.send(
+            topic, partition, key, value, headers, timestamp_ms, expected_offset, future
+        ):
+            await self._core.admit(waiting)
+        return future
 
     async def append(
         self,
@@ -413,10 +417,9 @@ class Producer:
         partition: int | None,
         records: list[NewRecord] | None,
         expected_offset: int | None,
-        awaited: bool = True,
     ) -> asyncio.Future[Committed]:
-        future = asyncio.get_running_loop().create_future() if awaited else AioSendFuture()
-        append = self._core.prepare(topic, partition, records, expected_offset, future, awaited)
+        future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
+        append = self._core.prepare(topic, partition, records, expected_offset, future, True)
         if not self._core.offer(append):
             await self._core.admit(append)
         return future

@@ -146,7 +146,7 @@ class ProducerTest(Scripted):
             self.assertIn("a send has failed: RESTORING", logs.output[-1])
 
     def test_appends_gather_while_a_batch_is_on_its_way(self) -> None:
-        producer = self.connect().producer(batch_bytes_max=20, timeout=100 * WAIT)
+        producer = self.connect().producer(batch_bytes_max=12, timeout=100 * WAIT)
         hold = self.hold()
         producer.send("t", "a", partition=0)
         self.assertTrue(hold.reached.wait(WAIT))
@@ -158,7 +158,8 @@ class ProducerTest(Scripted):
         producer.flush()
         self.assertEqual([future.result().offset for future in futures], [1, 2, 3])
         values = [b"".join(batch[3]) for batch in self.node.batches()]
-        self.assertEqual(values, [b"a", b"cd", b"e", b"f", b"g"])
+        # A run is not divided to fill a batch.
+        self.assertIn(values, ([b"a", b"cd", b"e", b"f", b"g"], [b"a", b"c", b"de", b"f", b"g"]))
         self.assertEqual({method for method, _ in self.node.requests[1:]}, {"AppendStream"})
 
     @mock.patch("quorum_client._gatherer._IDLE_SECONDS", WAIT)
@@ -483,6 +484,7 @@ class ProcessTest(Scripted):
     def test_a_full_buffer_takes_the_memory_of_its_budget(self) -> None:
         # The whole process is measured, because tracemalloc does not see protobuf's messages.
         budget = 16 << 20
+        # The small sends form runs, which must keep their futures because of the callbacks.
         for shape in ("'v'", "bytes(10_000)", "'v', headers=[('h', 'v')] * 20"):
             self.node.appends += [Hold() for _ in range(9)]
             process = self.start(f"""
@@ -493,9 +495,9 @@ class ProcessTest(Scripted):
 
                 def fill():
                     while True:
-                        producer.send('t', {shape}, partition=0)
+                        producer.send('t', {shape}, partition=0).add_done_callback(id)
 
-                producer = client.producer(buffer_bytes_max={budget}, batch_bytes_max=1)
+                producer = client.producer(buffer_bytes_max={budget}, batch_bytes_max=100)
                 before = resident()
                 threading.Thread(target=fill, daemon=True).start()
                 while not producer._core._waiting:
