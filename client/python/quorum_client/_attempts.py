@@ -96,6 +96,8 @@ class Attempts:
         # True if the stream, or the member, behind the call has worked before.
         self.worked = worked
         self.may_repeat = kind is not Kind.CHANGE
+        # The node that probably leads the call's key, or 0 (_key_leaders.py).
+        self.hint = 0
         self.patience = Patience()
         self.failures = 0
         self.last_failure: Failure | None = None

@@ -12,6 +12,7 @@ from ._commit import Committer
 from ._credentials import Credentials
 from ._cursor import Cursor
 from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed, invalid
+from ._key_leaders import KeyLeaders
 from ._key_stub import AioKeyStub
 from ._keys import get
 from ._kv import KVCore, Stoppable
@@ -56,6 +57,10 @@ _COMMITTERS_MAX = 4096
 async def _ended(tasks: list[asyncio.Task[None]]) -> None:
     if tasks:
         await asyncio.wait(tasks)
+
+
+def _make_committer(nodes: Nodes, timeout: float, topic: str) -> Committer:
+    return Committer(nodes, timeout, KeyLeaders(nodes, topic))
 
 
 class _HasTopic(Protocol):
@@ -105,8 +110,9 @@ class ClientCore:
         self._closing = False
         self._readers: set[Stoppable] = set()
         # All KVs of a topic share their producer ids, so a program may make one for each call.
-        make = functools.partial(Committer, self.nodes, self.timeout)
-        self._committer_of = functools.lru_cache(_COMMITTERS_MAX)(make)
+        self._committer_of = functools.lru_cache(_COMMITTERS_MAX)(
+            functools.partial(_make_committer, self.nodes, self.timeout)
+        )
         self._lock_lines = Lines()
 
     async def open(self) -> None:

@@ -14,6 +14,7 @@ import grpc
 from ._attempts import Attempts, Kind, is_retryable
 from ._errors import Failure, RefusedError, conflict, refused, unknown
 from ._fork import check_process
+from ._key_leaders import KeyLeaders
 from ._kv_values import Entry, entry_of
 from ._link import COMMIT, DESCRIBE_TOPIC, INIT_PRODUCER, TXN
 from ._nodes import Nodes
@@ -55,8 +56,12 @@ class _Topic:
         partition = txn.partition
         if not txn.HasField("partition") and self.partitions > 1:
             # With key.partitioner=prefix, this is another partition, and the node ignores the hint.
-            partition = partition_of_key((txn.puts or txn.deletes)[0].binary_key, self.partitions)
+            partition = partition_of_key(_first_key(txn), self.partitions)
         return self.written.get(partition, (0, 0))
+
+
+def _first_key(txn: TxnRequest) -> bytes:
+    return (txn.puts or txn.deletes)[0].binary_key
 
 
 def _lease_ttl(txn: TxnRequest) -> float | None:
@@ -78,10 +83,11 @@ def written(txn: TxnRequest, answer: TxnResponse) -> list[Entry]:
 class Committer:
     """The writes of a client to one topic."""
 
-    def __init__(self, nodes: Nodes, timeout: float, topic: str) -> None:
+    def __init__(self, nodes: Nodes, timeout: float, leaders: KeyLeaders) -> None:
         self._nodes = nodes
         self._timeout = timeout
-        self._topic = topic
+        self.leaders = leaders
+        self._topic = leaders.topic
         self._known: _Topic | None = None
         self._free: list[_Slot] = []
         self._room = asyncio.Semaphore(_SLOTS_MAX)
@@ -97,6 +103,8 @@ class Committer:
         check_request_size("write", size := txn.ByteSize())
         attempts = attempts or Attempts(Kind.IDEMPOTENT, self._timeout)
         attempts.patience.transfer = size > REQUEST_BYTES_SMALL
+        partition = txn.partition if txn.HasField("partition") else None
+        attempts.hint = self.leaders.hint(partition, _first_key(txn))
         try:
             if entries := await self.write_stamped(txn, attempts, _lease_ttl(txn)):
                 return entries

@@ -42,6 +42,8 @@ class KVCore:
             binary=True,
         )
         attempts = Attempts(Kind.READ, self.timeout, large_response=True)
+        if not request.stale_ok:
+            attempts.hint = self.committer.leaders.hint(self.partition, request.binary_key)
         answer = await self.nodes.call(GET_KEY, request, attempts, lambda answer: answer)
         return entry_of(answer.entry) if answer.HasField("entry") else None
 

@@ -26,6 +26,7 @@ from ._commit import Committer
 from ._errors import QuorumError, RefusedError
 from ._feeds import Feeds
 from ._gatherer import Gatherer
+from ._key_leaders import KeyLeaders
 from ._lane import Granted
 from ._nodes import Nodes
 from ._pauses import RestartBackoff
@@ -115,7 +116,7 @@ class Member:
         self._gatherer = Gatherer(nodes)
         # One for each partition, so that the writes to one without a leader delay no others.
         self._committers: dict[int, Committer] = collections.defaultdict(
-            lambda: Committer(nodes, timeout, options.topic)
+            functools.partial(Committer, nodes, timeout, KeyLeaders(nodes, options.topic))
         )
         self._append_timeout = options.append_timeout or ENDLESS_SECONDS
         self._topic_id: int | None = None

@@ -1,8 +1,8 @@
 """Chooses the node for a call, and repeats calls.
 
-Appends and read barriers go to the leader if the client has a link to it. All else goes to one node
-until that fails, and then to the next one. A call waits for a connection before it is sent, because
-only then is "no node could be reached" a certain refusal.
+Appends, read barriers and calls with a hint go to the leader if the client has a link to it. All
+else goes to one node until that fails, and then to the next one. A call waits for a connection
+before it is sent, because only then is "no node could be reached" a certain refusal.
 """
 
 import asyncio
@@ -11,16 +11,16 @@ import contextlib
 import logging
 import math
 import time
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from typing import Any, TypeAlias, TypeVar
 
 from google.protobuf.message import Message
 
-from ._attempts import Attempts, Kind, is_node_failure
+from ._attempts import Attempts, Kind, is_node_failure, is_retryable
 from ._credentials import Credentials
 from ._errors import Failure, closed
 from ._fork import check_process
-from ._link import DESCRIBE_CLUSTER, Answer, Link, Method
+from ._link import DESCRIBE_CLUSTER, LATE_SECONDS, Answer, Link, Method
 from ._links import Links
 from ._v1.admin_pb2 import DescribeClusterRequest
 from ._v1.commit_pb2 import CommitRequest
@@ -38,6 +38,9 @@ _FORWARDED_PAUSE_SECONDS = 0.1
 _FAILURES_TO_WARN = 8
 _WARNING_INTERVAL_SECONDS = 10.0
 _LEADERS_MAX = 65_536
+_HINT_PAUSE_SECONDS = 10.0
+# A leader that is cut off holds a call for all its time, while the others elect a successor.
+_HINTED_ATTEMPT_SECONDS = 0.75
 # The search for a node that reaches the controller asks so many nodes, for so long each.
 _REACH_TRIES = 3
 _REACH_SECONDS = 2.0
@@ -52,6 +55,8 @@ class Nodes:
         self._warned_at = -math.inf
         # The node id from the last answer of each partition, the oldest entry first.
         self.leaders: collections.OrderedDict[Place, int] = collections.OrderedDict()
+        # By node id, the time until which hints of that node are ignored.
+        self._unhinted_until: dict[int, float] = {}
 
     @property
     def cluster_id(self) -> str:
@@ -69,6 +74,10 @@ class Nodes:
 
     async def close(self) -> None:
         await self._links.close()
+
+    def spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        """Runs the work until `close`."""
+        self._links.spawn(work)
 
     def note_leader(self, place: Place, node_id: int) -> None:
         """Topics come and go, so the cache has a limit. Any node forwards a call that it lacks."""
@@ -150,10 +159,14 @@ class Nodes:
         place: Place | None = None,
     ) -> Result:
         """Makes one attempt. With a `place`, it prefers the leader of that partition."""
-        link = await self.route(place, attempts)
+        hinted = self._to_hinted(attempts.hint)
+        link = hinted or await self.route(place, attempts)
+        seconds = attempts.attempt_seconds()
+        if hinted and attempts.may_repeat:
+            seconds = min(seconds, _HINTED_ATTEMPT_SECONDS)
         try:
-            with self.using(link):
-                self.complete(request, attempts.attempt_seconds())
+            with self.using(link), self._testing(hinted) if hinted else contextlib.nullcontext():
+                self.complete(request, seconds)
                 attempts.sending = True
                 stays = attempts.patience.stays or not attempts.may_repeat
                 return unpack(await link.unary(method, request, attempts.wait_seconds(), stays))
@@ -185,10 +198,7 @@ class Nodes:
 
     def to_leader(self, place: Place) -> Link | None:
         """Never waits."""
-        if (leader := self.leaders.get(place)) and (link := self._links.to_node(leader)):
-            self._links.refresh(link)
-            return link
-        return None
+        return self._to_node(self.leaders.get(place, 0))
 
     async def acquire(self, seconds: float) -> Link:
         """Returns a link that is usable."""
@@ -223,6 +233,35 @@ class Nodes:
             link.failed = True
             self._current = None
             self._links.demote(link.address)
+
+    def _to_node(self, node_id: int) -> Link | None:
+        if link := self._links.to_node(node_id) if node_id else None:
+            self._links.refresh(link)
+        return link
+
+    def _to_hinted(self, node_id: int) -> Link | None:
+        if not node_id or time.monotonic() < self._unhinted_until.get(node_id, -math.inf):
+            return None
+        check_process()
+        return self._to_node(node_id)
+
+    @contextlib.contextmanager
+    def _testing(self, hinted: Link) -> Iterator[None]:
+        """Suspends the hints of a node that may be silent or cut off, so that it gets no more than
+        its share of the calls."""
+
+        def suspend() -> None:
+            self._unhinted_until[hinted.node_id] = time.monotonic() + _HINT_PAUSE_SECONDS
+
+        timer = asyncio.get_running_loop().call_later(LATE_SECONDS, suspend)
+        try:
+            yield
+        except (Failure, asyncio.CancelledError) as error:
+            if not isinstance(error, Failure) or is_retryable(error):
+                suspend()
+            raise
+        finally:
+            timer.cancel()
 
     async def _find(self) -> bool:
         self._current = None

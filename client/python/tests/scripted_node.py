@@ -101,7 +101,8 @@ def _talks(talks: queue.Queue[Talk], request: Any, answer: Any) -> Any:
 class ScriptedNode:
     """Each request of an append runs the next step of `appends`, and commits if that returns. Each
     Tail takes the next list of `tails`, with messages and steps, and then stays silent. So does
-    each WatchOwners with `watches`. DescribeCluster, ListOffsets, Get and History run steps.
+    each WatchOwners with `watches`. DescribeCluster, DescribeTopic, ListOffsets, both Gets and
+    History run steps.
 
     Txn and Commit run the steps of `writes`, and one that returns True marks a duplicate. Each
     Watch of keys takes a list of `key_watches`. AwaitTurn runs the steps of `turns`, and calls
@@ -116,6 +117,10 @@ class ScriptedNode:
         self.topic_id = 7
         # The settings of each topic.
         self.configs: dict[str, dict[str, str]] = {}
+        # The leader that DescribeTopic names for each partition.
+        self.leaders: list[int] = []
+        self.topic_describes: collections.deque[Step] = collections.deque()
+        self.topic_describe_count = 0
         self.describes: collections.deque[Step] = collections.deque()
         self.barriers: collections.deque[Step] = collections.deque()
         self.barrier_count = 0
@@ -125,6 +130,7 @@ class ScriptedNode:
         self.tails: collections.deque[list[Any]] = collections.deque()
         self.gets: collections.deque[Step] = collections.deque()
         self.get_requests: list[log_pb2.GetRequest] = []
+        self.key_get_count = 0
         # The fields of the record that Get returns for a key.
         self.rows: dict[bytes, dict[str, Any]] = {}
         # The topic id of each request in `requests`.
@@ -155,6 +161,7 @@ class ScriptedNode:
                 "DeleteTopic": unary(self._delete_topic),
             }),
             grpc.method_handlers_generic_handler("quorum.v1.KeyService", {
+                "Get": unary(self._get_key),
                 "Txn": unary(self._write, key_pb2.TxnRequest.FromString),
                 "Watch": grpc.unary_stream_rpc_method_handler(self._watch_keys),
             }),
@@ -217,6 +224,12 @@ class ScriptedNode:
         )
         return answer.SerializeToString()
 
+    def _get_key(self, data: bytes, context: Any) -> bytes:
+        self.key_get_count += 1
+        if self.gets:
+            self.gets.popleft()(context)
+        return b""
+
     def _watch(self, data: bytes, context: Any) -> Iterator[bytes]:
         for step in [*(self.watches.popleft() if self.watches else []), Hold()]:
             if callable(step):
@@ -258,8 +271,13 @@ class ScriptedNode:
         return b""
 
     def _describe(self, data: bytes, context: Any) -> bytes:
+        self.topic_describe_count += 1
+        if self.topic_describes:
+            self.topic_describes.popleft()(context)
         config = self.configs.get(admin_pb2.DescribeTopicRequest.FromString(data).name)
         topic = dict(topic_id=self.topic_id, partition_count=self.partition_count, config=config)
+        topic["partitions"] = [{"partition": index, "leader_id": leader}
+                               for index, leader in enumerate(self.leaders)]
         return admin_pb2.DescribeTopicResponse(topic=topic).SerializeToString()
 
     def _init(self, data: bytes, context: Any) -> bytes:
