@@ -3,11 +3,10 @@
 import asyncio
 import concurrent.futures
 import copy
-import functools
 import weakref
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any, TypeAlias
+from typing import TypeAlias
 
 from ._errors import QuorumError
 from ._futures import AnyFuture, AnySendFuture, claim
@@ -87,7 +86,9 @@ class Run:
         self.open_until = open_until
         self.irrevocable = irrevocable
         self.size = 0
-        self._sends: list[tuple[bytes, weakref.ref[AnySendFuture]]] = []
+        self.records: list[bytes] = []
+        # The index of each future that still exists. An entry removes itself, in any thread.
+        self._indexes: dict[weakref.ref[AnySendFuture], int] = {}
         self._kept: list[AnySendFuture] = []
         # The indexes of the sends that were cancelled in time. None until the run is claimed.
         self._cancelled: set[int] | None = set() if irrevocable else None
@@ -96,18 +97,14 @@ class Run:
         if self.irrevocable:
             claim(future)
         future._keeper = self._kept
-        send = record, weakref.ref(future)
+        self._indexes[weakref.ref(future, self._indexes.pop)] = len(self.records)
         self.size += len(record)
-        # In one step, so that Ctrl-C cannot part a record from its future.
-        self._sends.append(send)
+        # This comes last, so that Ctrl-C leaves no record without its future.
+        self.records.append(record)
 
     @property
     def calls(self) -> int:
-        return len(self._sends)
-
-    @functools.cached_property
-    def records(self) -> list[bytes]:
-        return [record for record, _ in self._sends]
+        return len(self.records)
 
     def claim(self) -> bool:
         """Returns False if the caller has cancelled any send in time."""
@@ -116,9 +113,9 @@ class Run:
         return not self._cancelled
 
     def split(self) -> list[Append]:
-        parts = []
-        for index, (record, reference) in enumerate(self._sends):
-            future: Any = reference() or concurrent.futures.Future()
+        parts, futures = [], dict(self._futures())
+        for index, record in enumerate(self.records):
+            future: AnyFuture = futures.get(index) or concurrent.futures.Future()
             claimed = None if self._cancelled is None else index not in self._cancelled
             parts.append(Append(self.topic, None, None, [record], len(record), None, self.deadline,
                                 future, False, None, claimed, self.irrevocable))
@@ -135,9 +132,8 @@ class Run:
         self._kept.clear()
 
     def _futures(self) -> list[tuple[int, AnySendFuture]]:
-        """Those that still exist, with their indexes."""
-        sends = enumerate(self._sends)
-        return [(index, future) for index, (_, weak) in sends if (future := weak()) is not None]
+        indexes = self._indexes.copy().items()
+        return [(index, future) for weak, index in indexes if (future := weak()) is not None]
 
 
 Queued: TypeAlias = Append | Run
