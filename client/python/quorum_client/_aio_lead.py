@@ -63,7 +63,8 @@ class Shard(ShardBase):
     ) -> list[Entry]:
         """Like `KV.txn` on this partition, but fenced. It waits for the shard's earlier appends,
         and returns once the table shows its writes, or the cause of its ConflictError. Only
-        fencing, an unknown outcome and a cancellation as in `put` end the shard."""
+        fencing, a replaced topic, an unknown outcome and a cancellation as in `put` end the shard.
+        """
         request = self._core.txns.request(conditions, puts, deletes)
         return await self._core.txn(request, ends_by_cancel=True)
 

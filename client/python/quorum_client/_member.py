@@ -203,7 +203,7 @@ class Member:
     def stalls(self) -> Stalls:
         topic, stalls = self._join.topic, self._feeds.stalls()
         for shard in self._shards.values():
-            stalls |= shard.producer.stalls()
+            stalls |= shard.stalls()
         if self.has_left():
             return stalls
         if self._session.stall is not None:

@@ -96,8 +96,8 @@ class Shard(ShardBase):
         deletes: Iterable[Data] = (),
     ) -> list[Entry]:
         """Like `KV.txn` on this partition, but fenced. It waits for the shard's earlier appends,
-        and returns once the table shows its writes. Any refusal that is not named here leaves the
-        shard alive.
+        and returns once the table shows its writes. The shard outlives any refusal except
+        fencing and TOPIC_REPLACED.
 
         Raises:
             ConflictError: A condition is false, and the table shows why. The shard goes on.

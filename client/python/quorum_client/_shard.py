@@ -14,8 +14,9 @@ from typing import Any
 import grpc
 
 from ._append import Append
+from ._attempts import Attempts
 from ._barrier import Barrier
-from ._errors import ConflictError, FencedError, QuorumError, RefusedError, UnknownOutcomeError
+from ._errors import ConflictError, FencedError, QuorumError, RefusedError
 from ._futures import AnySendFuture
 from ._kv_values import Entry
 from ._lane import number_of
@@ -24,6 +25,7 @@ from ._nodes import Result
 from ._producer import ProducerCore
 from ._replica import Replica
 from ._shard_txn import Txns, Write
+from ._stalls import Stalls
 from ._v1 import key_pb2, lead_pb2
 from ._values import Committed, NewRecord, check_timeout
 
@@ -69,6 +71,7 @@ class ShardCore:
         self.lost = threading.Event()
         self.when_lost: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._has_sent = False
+        self._open_txns: set[Attempts] = set()
         # The error of the append that has ended the shard.
         self.failure: QuorumError | None = None
         self._changed = asyncio.Event()
@@ -199,11 +202,20 @@ class ShardCore:
             await asyncio.sleep(0)
             raise self._fenced()
         write = self.txns.begin(request)
+        self._open_txns.add(write.attempts)
         finish = functools.partial(self._finish_txn, write)
         try:
             return await self._see_through(finish, write.may_be_stored, ends_by_cancel)
         finally:
+            self._open_txns.remove(write.attempts)
             write.task.cancel()
+
+    def stalls(self) -> Stalls:
+        stalls = self.producer.stalls()
+        for attempts in self._open_txns:
+            if attempts.last_failure is not None:
+                stalls[attempts] = f"{self.topic}:{self.grant.partition}: {attempts.last_failure}"
+        return stalls
 
     def send(self, records: Sequence[NewRecord], future: AnySendFuture) -> Append | None:
         """As `ProducerCore.send`. Any thread may call this."""
@@ -267,14 +279,15 @@ class ShardCore:
             raise write.attempts.outcome(self._fenced())
         try:
             entries = write.task.result()
-        except UnknownOutcomeError as error:
-            self.lose(f"a txn has failed: {error}", warn=True)
-            raise
         except ConflictError as error:
             if write.is_fenced_by(error):
                 self.lose("a txn was fenced", warn=True)
                 raise self._fenced() from None
             await self._await_table(number_of(error, "log_end"))
+            raise
+        except QuorumError as error:
+            if not isinstance(error, RefusedError) or error.reason == "TOPIC_REPLACED":
+                self.lose(f"a txn has failed: {error}", warn=True)
             raise
         await self._await_table(entries[-1].offset + 1)
         return entries

@@ -154,6 +154,30 @@ class LeadTest(WithCluster):
         self.assertRaises(LookupError, self.client._thread.run, client.lead(self.topic, own))
         self.assertEqual(self.values(), [b"api", b"api+owner"])
 
+    def test_a_txn_writes_several_keys_and_leases_and_shows_its_conflict(self) -> None:
+        def own(shard: quorum.Shard) -> None:
+            parent = kv.put("parent", "")
+            kv.put("child", "of its own controller")
+            unchanged = quorum.Condition("parent", if_version=parent.version)
+            with self.assertRaises(quorum.ConflictError) as conflict:
+                shard.txn(conditions=[unchanged, quorum.Condition("child", if_absent=True)],
+                          puts=[quorum.Put("child", "of the parent")])
+            self.assertEqual(conflict.exception.metadata["condition"], "1")
+            self.assertEqual(shard.table["child"], b"of its own controller")
+            shard.txn(conditions=[unchanged], puts=[quorum.Put("lease", "v", ttl=WAIT)])
+            # Only the first key is compared, however new the others are.
+            kv.put("child", "newer")
+            shard.compare_and_set("parent", "", "done", also=[NewRecord(None, "child")])
+            self.assertEqual(dict(shard.table), {b"parent": b"done", b"lease": b"v"})
+            stop.set()
+
+        config = {"cleanup.policy": "compact", "key.partitioner": "murmur2", "key.leases": "true",
+                  "lead.timeout.ms": 60_000}
+        self.client.create_topic(self.topic, config=config)
+        kv, stop = self.client.kv(self.topic), threading.Event()
+        self.client.lead(self.topic, own, stop=stop)
+        self.assertEqual(kv.get("lease").ttl, WAIT)
+
     def test_only_force_adds_partitions_that_would_hide_keys(self) -> None:
         grow = self.client.increase_partitions
         for policy in "compact", "snapshot":

@@ -142,6 +142,16 @@ class LeadTest(Warns, scripts.Scripted):
         with self.warns("lead t in group lead is blocked", "UNAVAILABLE"):
             self.node.close()
 
+    def test_a_txn_that_keeps_failing_is_named(self) -> None:
+        self.lead()
+        shard = self.own(self.admit(), 0, 9)
+        self.node.writes += [refuse("STORAGE_FULL", "RESOURCE_EXHAUSTED"), hold := Hold()]
+        with self.warns("blocked", "t:0: STORAGE_FULL"):
+            writing = self.pool.submit(shard.txn, deletes=["k"])
+        hold.go.set()
+        writing.result(WAIT)
+        self.assertEqual(member_of(self.client).stalls(), {})
+
     def test_an_unowned_partition_is_named_while_the_coordinator_names_it(self) -> None:
         self.lead()
         talk, _ = self.join()

@@ -142,6 +142,9 @@ class OutcomeTest(WithShard):
     def test_an_unknown_outcome_ends_the_shard(self) -> None:
         self.check_end(UnknownOutcomeError, fail("UNAVAILABLE", "COMMIT_UNKNOWN", final="true"))
 
+    def test_a_replaced_topic_ends_the_shard(self) -> None:
+        self.check_end(RefusedError, refuse("TOPIC_REPLACED"))
+
     def test_another_refusal_keeps_the_shard(self) -> None:
         self.begin()
         error = self.update(refuse("QUOTA_EXCEEDED")).exception(WAIT)
