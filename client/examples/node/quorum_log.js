@@ -20,7 +20,7 @@ const schemas = loadSync(files.map((name) => `quorum/v1/${name}`), {
   longs: String,
 });
 const services = grpc.loadPackageDefinition(schemas).quorum.v1;
-const { CANCELLED, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, UNKNOWN } = grpc.status;
+const { CANCELLED, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, UNIMPLEMENTED, UNKNOWN } = grpc.status;
 // After these codes, another node may answer. Proxies send the last two when they lose a node.
 const PASSING = [UNAVAILABLE, DEADLINE_EXCEEDED, INTERNAL, UNKNOWN];
 // Methods that may arrive twice, in addition to stamped appends.
@@ -112,7 +112,8 @@ export function connect(nodes, service = 'LogService') {
   const options = { channelOverride: own.channel, callInvocationTransformer: route };
   const stubOf = (name) => new services[name](nodes, security, options);
   const stub = stubOf(service);
-  stub.committer = new Committer(...['AdminService', 'LogService', 'CommitService'].map(stubOf));
+  const needed = ['AdminService', 'LogService', 'CommitService', 'KeyService'];
+  stub.committer = new Committer(...needed.map(stubOf));
   stub.close = () => {
     closed = true;
     [own, ...links].forEach((link) => link.channel.close());
@@ -192,8 +193,8 @@ class Committer {
   waiting = [];
   topicIds = new Map();
 
-  constructor(admin, log, commits) {
-    Object.assign(this, { admin, log, send: promisify(commits.commit).bind(commits) });
+  constructor(admin, log, commits, keys) {
+    Object.assign(this, { admin, log, keys, send: promisify(commits.commit).bind(commits) });
   }
 
   async commit(txn) {
@@ -237,6 +238,7 @@ class Committer {
       try {
         answer = await this.send(request, attemptOptions(began));
       } catch (error) {
+        if (!request.retry && error.code === UNIMPLEMENTED) return this.deliverPlain(request.txn);
         const { reason, metadata } = errorInfo(error) ?? {};
         request.retry ||= metadata?.outcome !== 'refused';
         // A failed condition also settles all earlier attempts.
@@ -249,6 +251,21 @@ class Committer {
     delete slot.id;
     const text = 'a proxy has repeated the write, or another writer has its producer id';
     throw Object.assign(new Error(`${text}; read the keys`), { outcome: 'unknown' });
+  }
+
+  /** A caller with ACL entries only for a prefix has no Commit. Only a refusal is repeated. */
+  async deliverPlain(txn) {
+    for (;;) {
+      try {
+        return await retry(this.keys, 'txn', txn);
+      } catch (error) {
+        const { reason, metadata } = errorInfo(error) ?? {};
+        const refused = metadata?.outcome === 'refused' || reason === 'CONDITION_FAILED';
+        error.outcome = refused ? 'refused' : 'unknown';
+        if (!refused) throw error;
+        await pause(error);
+      }
+    }
   }
 }
 

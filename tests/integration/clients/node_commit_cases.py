@@ -38,6 +38,10 @@ def lose_request(_: Callable[[], bytes], context: grpc.ServicerContext) -> None:
     context.abort(grpc.StatusCode.UNAVAILABLE, "the node is gone")
 
 
+def unimplemented(_: Callable[[], bytes], context: grpc.ServicerContext) -> None:
+    context.abort(grpc.StatusCode.UNIMPLEMENTED, "send a Txn")
+
+
 def failure(code: str, reason: str, **metadata: str) -> Step:
     def step(_: Callable[[], bytes], context: grpc.ServicerContext) -> None:
         from google.rpc import error_details_pb2, status_pb2
@@ -78,7 +82,7 @@ class Cases(unittest.TestCase):
         self.cluster.create_topic(self.topic, config={"cleanup.policy": "compact"})
 
     def service(self, details: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler:
-        """The relay. Each Commit runs the next of `steps`."""
+        """The relay. Each Commit and Txn runs the next of `steps`."""
         from quorum.v1 import commit_pb2
 
         def relay(request: bytes, context: grpc.ServicerContext) -> bytes | None:
@@ -91,8 +95,8 @@ class Cases(unittest.TestCase):
 
             if details.method.endswith("/Commit"):
                 self.commits.append(commit_pb2.CommitRequest.FromString(request))
-                if self.steps:
-                    return self.steps.popleft()(forward, context)
+            if self.steps and details.method.endswith(("/Commit", "/Txn")):
+                return self.steps.popleft()(forward, context)
             return forward()
 
         return grpc.unary_unary_rpc_method_handler(relay)
@@ -133,6 +137,17 @@ class Cases(unittest.TestCase):
             stale = [{"key": "a", "ifVersion": old}]
             self.assertEqual(self.create("a", conditions=stale), [outcome])
         self.assertEqual(self.create("a", topic="absent"), ["refused UNKNOWN_TOPIC_OR_PARTITION"])
+
+    def test_without_commit_a_txn_is_repeated_only_after_a_refusal(self) -> None:
+        throttled = failure("RESOURCE_EXHAUSTED", "THROTTLED", outcome="refused")
+        for steps, key, outcome in [
+            ([unimplemented, throttled], "a", "a"),
+            ([unimplemented], "a", "refused CONDITION_FAILED"),
+            ([unimplemented, lose_answer], "b", "unknown undefined"),
+            ([lose_request, unimplemented], "c", "unknown undefined"),
+        ]:
+            self.steps += steps
+            self.assertEqual(self.create(key), [outcome])
 
     def test_an_id_that_another_has_used_is_dropped(self) -> None:
         self.steps += [failure("FAILED_PRECONDITION", "PRODUCER_FENCED", outcome="refused"),
