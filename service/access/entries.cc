@@ -4,6 +4,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "service/access/key_prefix.h"
 #include "service/access/principal.h"
 #include "service/access/static_token.h"
 #include "service/base/text/shown.h"
@@ -55,6 +56,11 @@ std::string FindFault(const AclEntry& grant) {
   if (!IsTopicRole(grant.role)) {
     if (grant.topic.empty()) return "";
     return absl::StrCat("the role ", role, " holds for the whole cluster, so it takes no topic");
+  }
+  if (const std::optional<PrefixPattern> pattern = SplitPrefixPattern(grant.topic)) {
+    if (grant.role == Role::kRead || grant.role == Role::kWrite) return FindFault(*pattern);
+    return absl::StrCat("the role ", role,
+                        " holds for whole topics: a prefix takes only read or write");
   }
   if (!grant.topic.empty()) return FindTopicPatternFault(grant.topic);
   return absl::StrCat("the role ", role, " needs a topic, or '*' for all topics");

@@ -1,12 +1,14 @@
 #include "service/access/table.h"
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "service/access/key_prefix.h"
 
 namespace quorum::access {
 namespace {
@@ -44,7 +46,11 @@ Table::Table(Entries entries) : entries_(std::move(entries)) {
   for (const AclEntry& grant : entries_.grants) {
     Holder& holder = holders_[IndexedPattern(grant.principal)];
     const Roles roles = BitsIncludedIn(grant.role);
-    (IsTopicRole(grant.role) ? holder.topics[grant.topic] : holder.cluster) |= roles;
+    if (const std::optional<PrefixPattern> pattern = SplitPrefixPattern(grant.topic)) {
+      holder.prefixes[{pattern->topic.data(), pattern->topic.size()}][pattern->keys] |= roles;
+    } else {
+      (IsTopicRole(grant.role) ? holder.topics[grant.topic] : holder.cluster) |= roles;
+    }
     holder.anywhere |= roles;
     holder.grants.push_back(&grant);
   }
@@ -78,10 +84,27 @@ bool Table::Allows(absl::string_view principal, Role role, absl::string_view top
   return HasOneOf(principal, BitOf(role), topic);
 }
 
+bool Table::AllowsKey(absl::string_view principal, Role role, absl::string_view topic,
+                      absl::string_view key) const {
+  const auto suffices = [role](Roles held) { return (held & BitOf(role)) != 0; };
+  const auto covers_key = [&](const Holder& holder) {
+    const auto keys = holder.prefixes.find({topic.data(), topic.size()});
+    return keys != holder.prefixes.end() && keys->second.FindIf(key, suffices) != nullptr;
+  };
+  return holders_.FindIf(principal, covers_key) != nullptr || Allows(principal, role, topic);
+}
+
+bool Table::HasPrefixIn(absl::string_view principal, absl::string_view topic) const {
+  const auto has_prefix = [topic](const Holder& holder) {
+    return holder.prefixes.count({topic.data(), topic.size()}) > 0;
+  };
+  return holders_.FindIf(principal, has_prefix) != nullptr;
+}
+
 bool Table::MayDescribe(absl::string_view principal, absl::string_view topic) const {
   // Each role of topics includes `read` or `write`.
   constexpr Roles kShowing = BitOf(Role::kRead) | BitOf(Role::kWrite) | BitOf(Role::kObserve);
-  return HasOneOf(principal, kShowing, topic);
+  return HasOneOf(principal, kShowing, topic) || HasPrefixIn(principal, topic);
 }
 
 std::vector<AclEntry> Table::GrantsOf(absl::string_view principal) const {

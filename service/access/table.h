@@ -12,6 +12,8 @@
 
 #include <cstdint>
 #include <map>
+#include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -32,12 +34,20 @@ class Table {
 
   // Whether some grant matches the principal.
   bool HasAnyGrant(absl::string_view principal) const;
-  // Whether the principal has this cluster-wide role, or this topic role on at least one topic.
+  // Whether the principal has this cluster-wide role, or this topic role on at least one topic or
+  // prefix.
   bool HasAnywhere(absl::string_view principal, Role role) const;
-  // Whether the principal has the role on this topic. A cluster-wide role ignores the topic. Only
-  // `admin` gives a role on a topic whose name begins with `__`.
+  // Whether the principal has the role on this whole topic. A cluster-wide role ignores the topic.
+  // Only `admin` gives a role on a topic whose name begins with `__`.
   bool Allows(absl::string_view principal, Role role, absl::string_view topic) const;
-  // Whether the principal may describe the topic: it has any role on it, or `observe`.
+  // Whether it has the role on the whole topic, or on a prefix with which `key` begins. The same
+  // then holds for all keys that begin with `key`.
+  bool AllowsKey(absl::string_view principal, Role role, absl::string_view topic,
+                 absl::string_view key) const;
+  // Whether the principal has an entry for a prefix in this topic.
+  bool HasPrefixIn(absl::string_view principal, absl::string_view topic) const;
+  // Whether the principal may describe the topic: it has `observe`, or any role on the topic or on
+  // a prefix in it.
   bool MayDescribe(absl::string_view principal, absl::string_view topic) const;
   // The grants that match the principal, sorted.
   std::vector<AclEntry> GrantsOf(absl::string_view principal) const;
@@ -62,6 +72,8 @@ class Table {
     Roles cluster = 0;
     Roles anywhere = 0;
     PatternMap<Roles> topics;
+    // The patterns of keys, by topic.
+    std::unordered_map<std::string_view, PatternMap<Roles>> prefixes;
     std::vector<const AclEntry*> grants;
   };
 

@@ -24,6 +24,7 @@ _GATE = [
     "security/access_test",
     "security/gate_test",
     "security/open_port_test",
+    "security/prefix_rights_test",
     "security/rights_test",
     "security/security_policy_test",
     "security/tls_cluster_test",

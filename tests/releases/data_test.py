@@ -505,7 +505,14 @@ if RELEASE.has("secured"):
                 pages = interface.page_facts()
                 missing += [fact for fact in self.note["pages"] if fact not in pages]
                 self.assertEqual(missing, [])
+                self.check_prefixes_await_the_upgrade(admin)
                 self.cluster.stop()
+
+        def check_prefixes_await_the_upgrade(self, admin):
+            command = "quorumctl access grant cn:shop read 'private/shop/*'"
+            self.assertIn("FORMAT_LEVEL_TOO_LOW", admin.run(command).stderr)
+            admin.insist("quorumctl cluster upgrade")
+            admin.insist(command)
 
         def test_with_new_certificates(self):
             shutil.rmtree(self.folder / "pki")

@@ -160,6 +160,25 @@ class TokenTest(Secure):
         until("the function has appended", leads)
         self.assertRaisesRegex(RefusedError, "ACCESS_DENIED", client.lead, self.topic, work)
 
+    def test_keys_and_locks_work_with_entries_for_a_prefix(self) -> None:
+        from quorum.v1 import admin_pb2, admin_pb2_grpc
+
+        self.connect(tls_dir=CLUSTER.admin_dir).create_topic(self.topic, config={
+            "cleanup.policy": "compact", "key.partitioner": "prefix", "key.leases": "true"})
+        grants = [{"principal": "jwt:acme", "role": role, "topic": f"{self.topic}/acme/*"}
+                  for role in ("ACCESS_ROLE_READ", "ACCESS_ROLE_WRITE")]
+        with CLUSTER.channel(1) as channel:
+            request = admin_pb2.AlterAccessRequest(put_grants=grants)
+            admin_pb2_grpc.AdminServiceStub(channel).AlterAccess(request, timeout=WAIT)
+        self.token.write_text(CLUSTER.issuer.token("acme"))
+        kv = self.connect(tls_dir=self.folder, token_file=self.token).kv(self.topic)
+        kv.put("acme/a", "1", if_absent=True)
+        self.assertRaises(quorum.ConflictError, kv.put, "acme/a", "2", if_absent=True)
+        kv.lock("acme/lock", lambda lock: lock.txn(puts=[quorum.Put("acme/b", "2")]), ttl=WAIT)
+        self.assertEqual(next(kv.watch("acme/")).rows, {b"acme/a": b"1", b"acme/b": b"2"})
+        self.assertRaisesRegex(RefusedError, "ACCESS_DENIED", kv.put, "beta/a", "1")
+        self.assertRaisesRegex(RefusedError, "ACCESS_DENIED", kv.list)
+
     def test_a_refused_token_is_read_again(self) -> None:
         self.token.write_text(CLUSTER.issuer.token("api", seconds=-3600))
         read = quorum._credentials._read_token

@@ -66,6 +66,10 @@ std::string DenialAdvice(const Error& error, const Need& need, bool has_token) {
   if (error.Detail("role") == "node") {
     return "only nodes may make this call, on their peer port";
   }
+  // The entry that the error names would open the keys of all tenants.
+  if (absl::StrContains(error.message, " is confined to prefixes in ")) {
+    return "name a key or a prefix that your ACL entries cover: quorumctl access whoami";
+  }
   const v1::AccessRole named =
       ParseRole(error.Detail("role")).value_or(v1::ACCESS_ROLE_UNSPECIFIED);
   v1::AccessGrant grant;

@@ -378,7 +378,7 @@ The warnings, and what to do:
       counts them by the leaders' clock. Copy the times from quorumctl history.
   writes share a time with an earlier batch
       A clock had jumped ahead, so these writes may be older than --since. Check them in
-      quorumctl history, and undo single keys.
+      quorumctl history, and undo single keys. This check needs read on the whole topic.
 
 Limits:
   - Undo refuses a log whose time is ahead of both your machine and its leaders by over a

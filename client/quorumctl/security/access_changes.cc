@@ -18,10 +18,14 @@ constexpr char kAccessGrantHelp[] = R"(Add an ACL entry, which gives a role to a
 Examples:
   quorumctl access grant cn:shop write 'orders-*'
   quorumctl access grant jwt:system:serviceaccount:shop:api read orders
+  quorumctl access grant token:acme read 'tenants/acme/*'
   quorumctl access grant token:ci operate
 
 A principal is cn:NAME, uri:NAME or dns:NAME for an mTLS certificate, jwt:SUBJECT, token:NAME,
 anonymous, or anyone. A principal or topic that ends in * matches every name with that prefix.
+
+TOPIC/PREFIX/* gives read or write only on the keys of one topic that begin with PREFIX/, and no
+append or tail. PREFIX has at most 255 printable ASCII characters. It needs format level 8.
 
 Topic roles:
   read     read its records
@@ -73,7 +77,7 @@ struct ChangeGrant : AccessChange {
   void Declare(Options& options) override {
     options.Name("PRINCIPAL", grant.mutable_principal(), "Such as cn:shop").Required();
     options.Choice("ROLE", &role, RoleNames(), "The role").Required();
-    options.Topic(grant.mutable_topic(), "A topic or a pattern, for a topic role");
+    options.Topic(grant.mutable_topic(), "A topic, a pattern or TOPIC/PREFIX/*, for a topic role");
   }
   std::string Check(const Globals&) override {
     grant.set_role(*ParseRole(role));

@@ -17,8 +17,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "service/access/entries.h"
+#include "service/access/key_prefix.h"
 #include "service/access/principal.h"
 #include "service/access/role.h"
+#include "service/base/format_level.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/judgement.h"
 
@@ -74,6 +76,20 @@ std::optional<Judgement> RefuseTokens(const access::Entries& entries,
     }
   }
   return std::nullopt;
+}
+
+// An older program stops at an entry for a prefix, because it takes it for corrupt.
+std::optional<Judgement> RefuseEarlyPrefix(const Facts& facts, const access::Change& change) {
+  const auto has_prefix = [](const access::AclEntry& grant) {
+    return access::SplitPrefixPattern(grant.topic).has_value();
+  };
+  if (facts.catalog.format_level() >= kFormatLevelTenants ||
+      std::none_of(change.put_grants.begin(), change.put_grants.end(), has_prefix)) {
+    return std::nullopt;
+  }
+  return Refuse(ControllerError::kLevelTooLow,
+                absl::StrCat("an ACL entry for a prefix needs format level ", kFormatLevelTenants,
+                             ": update all nodes, and run: quorumctl cluster upgrade"));
 }
 
 // The records that a change needs. An entry that is repeated or changes nothing gets none.
@@ -172,6 +188,7 @@ Judgement Judge(const Facts& facts, const AccessAlteration& alteration) {
   if (auto refusal = RefuseCaller(facts, alteration.principal)) return *std::move(refusal);
   Judgement judgement = JudgeEntries(facts.catalog.access(), alteration.change);
   if (judgement.result.error != ControllerError::kNone) return judgement;
+  if (auto refusal = RefuseEarlyPrefix(facts, alteration.change)) return *std::move(refusal);
   // An initial voter that has not led yet may hold the revoked one among its initial
   // administrators.
   if (!facts.catalog.access_founded() && !judgement.records.empty() &&

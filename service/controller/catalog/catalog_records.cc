@@ -10,6 +10,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "quorum/storage/v1/storage.pb.h"
@@ -196,13 +197,15 @@ std::string Fill(const FoundTopic& found, wire::CatalogRecord* record) {
   return absl::StrCat("found-topic/", found.id.value());
 }
 
-// The principal comes last, because only it may hold a slash.
+// A tombstone has only its key, which is split at slashes. So only the principal, which comes last,
+// keeps its own.
 std::string Fill(const access::AclEntry& grant, wire::CatalogRecord* record) {
   wire::GrantRecord* message = record->mutable_grant();
   message->set_principal(grant.principal);
   message->set_role(access::NameOf(grant.role));
   message->set_topic(grant.topic);
-  return absl::StrCat(kGrantPrefix, message->role(), "/", grant.topic, "/", grant.principal);
+  const std::string topic = absl::StrReplaceAll(grant.topic, {{"%", "%25"}, {"/", "%2F"}});
+  return absl::StrCat(kGrantPrefix, message->role(), "/", topic, "/", grant.principal);
 }
 
 std::string Fill(const access::Token& token, wire::CatalogRecord* record) {
@@ -506,7 +509,8 @@ std::optional<AccessRecord> ReadAccessTombstone(absl::string_view key) {
   const std::vector<std::string> parts = absl::StrSplit(key, absl::MaxSplits('/', 2));
   const std::optional<access::Role> role = access::RoleNamed(parts[0]);
   if (parts.size() != 3 || !role.has_value()) return std::nullopt;
-  return AccessRecord{access::AclEntry{parts[2], *role, parts[1]}, true};
+  const std::string topic = absl::StrReplaceAll(parts[1], {{"%25", "%"}, {"%2F", "/"}});
+  return AccessRecord{access::AclEntry{parts[2], *role, topic}, true};
 }
 
 std::optional<CatalogRecord> ReadTombstone(absl::string_view key) {

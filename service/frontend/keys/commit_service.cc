@@ -6,6 +6,7 @@
 #include "quorum/v1/commit.pb.h"
 #include "service/base/log/control_record.h"
 #include "service/frontend/keys/write/txn_flow.h"
+#include "service/rpc/dispatch/caller.h"
 
 namespace quorum::transport {
 namespace {
@@ -33,12 +34,21 @@ std::optional<CallError> CheckCommit(const v1::CommitRequest& request) {
   return std::nullopt;
 }
 
+// Producer ids are consecutive, and a duplicate compares no body. So a tenant that chose its stamps
+// could have a neighbour's write acknowledged and lost. The status has no reason, like that of a
+// proxy, because the libraries then send a Txn.
+grpc::Status NoStampsForTenants() {
+  return grpc::Status(grpc::StatusCode::UNIMPLEMENTED,
+                      "Commit needs the role write on the whole topic: send a KeyService.Txn");
+}
+
 }  // namespace
 
 CommitService::CommitService(KeyService& keys)
     : ClientService("quorum.v1.CommitService", keys.writes().tables.parts()) {
   using Served = ServedCall<v1::CommitRequest, v1::CommitResponse>;
   const auto serve = [this, &writes = keys.writes()](const Served& served, size_t parsed_bytes) {
+    if (IsConfined(served.context.caller().get())) return served.Finish(NoStampsForTenants());
     const v1::CommitRequest& request = served.request;
     ClientCall<v1::CommitRequest, v1::CommitResponse> call{served, parts_, {}};
     auto error = Enter(served.context, request.txn(), parsed_bytes, &call.options);

@@ -17,6 +17,7 @@
 #include "quorum/v1/history.pb.h"
 #include "service/base/plant.h"
 #include "service/base/text/quantities.h"
+#include "service/frontend/keys/image_seal.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/keys/table/key_tables.h"
 #include "service/frontend/keys/table/key_tokens.h"
@@ -25,6 +26,7 @@
 #include "service/frontend/read/reading.h"
 #include "service/frontend/routing/topic_ids.h"
 #include "service/rpc/call_deadline.h"
+#include "service/rpc/dispatch/caller.h"
 
 namespace quorum::transport {
 namespace {
@@ -52,6 +54,8 @@ int64_t CompleteSinceMs(const LeaderOffsets& offsets) {
 //   OnOffsets     A partition is opened, at the start of a page or after the one before it. The
 //                 first time fixes `at_.end`, so that later writes cannot prolong the scan. Later
 //                 pages only check that no recovery has replaced the log.
+//   OnImageHead   Only if a tenant's page begins inside the snapshot. Its token is sealed
+//                 (image_seal.h), and the snapshot's first page has the digest that opens it.
 //   OnRead        The records up to `at_.image_end` come from the snapshot, and the others from the
 //                 log. Any other snapshot means that a compaction has overtaken the scan, and the
 //                 call fails, because it would skip changes. Only a scan from offset 0 that has
@@ -77,6 +81,7 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
     if (at_.partition < all.front() || at_.partition > all.back()) {
       return call_.Fail(InvalidField("page_token", "names a partition that the topic lacks"));
     }
+    is_sealed_ = is_confined_ && !at_.image_token.empty();
     if (token.has_value()) return OpenPartition();
     AskLeaderOffsets(call_.parts, topic_, all, std::nullopt, Then(&HistoryFlow::OnAllOffsets));
   }
@@ -134,18 +139,44 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
     Read();
   }
 
-  void Read() {
+  v1::ReadRequest NewRead() const {
     v1::ReadRequest request;
     request.set_topic(topic_.view->name);
     request.set_topic_id(at_.topic.value());
     request.set_partition(at_.partition);
+    request.set_min_offset(at_.end.offset.value());
+    request.set_end_offset(at_.end.offset.value());
+    return request;
+  }
+
+  void ReadImageHead() {
+    v1::ReadRequest request = NewRead();
+    request.set_offset(0);
+    request.set_max_records(1);
+    ReadPage(readers_, topic_.options, std::move(request), Then(&HistoryFlow::OnImageHead));
+  }
+
+  void OnImageHead(const v1::ReadResponse& page) {
+    if (Offset(page.snapshot_begin().snapshot().end_offset()) != at_.image_end) {
+      return FailOvertaken();
+    }
+    const auto opened = OpenImageToken(at_.image_token, page.snapshot_begin().sha256());
+    if (!opened.has_value()) {
+      return call_.Fail(InvalidField("page_token", "was not given to this caller: begin again"));
+    }
+    at_.image_token = *opened;
+    is_sealed_ = false;
+    Read();
+  }
+
+  void Read() {
+    if (is_sealed_) return ReadImageHead();
+    v1::ReadRequest request = NewRead();
     if (!at_.image_token.empty()) {
       request.set_resume_token(at_.image_token);
     } else {
       request.set_offset(at_.next < at_.image_end ? 0 : at_.next.value());
     }
-    request.set_min_offset(at_.end.offset.value());
-    request.set_end_offset(at_.end.offset.value());
     request.set_max_bytes(
         static_cast<int64_t>(std::max(kHistoryReadBytesMin, response_.scanned_bytes())));
     ReadPage(readers_, topic_.options, std::move(request), Then(&HistoryFlow::OnRead));
@@ -164,8 +195,7 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
       at_.image_end = image_end;
     } else if ((expects_image ? image_end != at_.image_end : page.has_snapshot_begin()) &&
                !Planted(Plant::kHistoryPassesReset)) {
-      return AskLeaderOffsets(call_.parts, topic_, {at_.partition}, std::nullopt,
-                              Then(&HistoryFlow::FailCompacted));
+      return FailOvertaken();
     }
     const size_t bytes_before = entry_bytes_;
     bool took_all = true;
@@ -242,8 +272,14 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
     response_.set_topic_id(at_.topic.value());
     if (at_.complete_since_ms > 0)
       EncodeTime(at_.complete_since_ms, response_.mutable_complete_since());
+    if (is_confined_) at_.image_token = SealImageToken(at_.image_token);
     if (at_.partition <= last_partition_) response_.set_next_page_token(FormatToken(at_, filter_));
     call_.Finish(grpc::Status::OK);
+  }
+
+  void FailOvertaken() {
+    AskLeaderOffsets(call_.parts, topic_, {at_.partition}, std::nullopt,
+                     Then(&HistoryFlow::FailCompacted));
   }
 
   void FailCompacted(const LeaderOffsets& offsets) {
@@ -267,10 +303,13 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
   v1::HistoryResponse& response_ = *call_.response;
   KeyTopic topic_;
   const HistoryFilter filter_;
+  const bool is_confined_ = IsConfined(call_.options.caller.get());
   // Slow disks and far leaders make a page short, instead of failing it.
   MonoTime page_ends_at_;
   uint32_t last_partition_ = 0;
   HistoryToken at_;
+  // `at_.image_token` has come from a tenant, and is not opened yet.
+  bool is_sealed_ = false;
   Offset leaders_image_end_;
   size_t entry_bytes_ = 0;
 };

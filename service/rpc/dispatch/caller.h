@@ -31,6 +31,9 @@ class Caller {
   virtual bool is_node() const = 0;
   // Whether the caller's ACLs let it see this topic in a listing.
   virtual bool CanSee(absl::string_view topic) const = 0;
+  // Whether a client has sent the request itself, and has the method's right only on some keys of
+  // the topic. Its keys are checked, but it must choose nothing else that reaches other keys.
+  virtual bool IsConfined() const = 0;
   // For a stream that serves many topics (Rights::Naming::kParts): returns the denial if the caller
   // lacks the method's right on this topic now.
   virtual std::optional<CallError> AuthorizeTopic(const std::string& topic) = 0;
@@ -55,6 +58,8 @@ class Caller {
 inline bool IsShown(const Caller* caller, absl::string_view topic) {
   return caller == nullptr || caller->CanSee(topic);
 }
+
+inline bool IsConfined(const Caller* caller) { return caller != nullptr && caller->IsConfined(); }
 
 // The principal for whom a call is forwarded (runtime/principal_header.h).
 inline absl::string_view PrincipalOf(const Caller* caller) {

@@ -53,20 +53,27 @@ constexpr Rights kUpload = Needs(Right::kFence)
                                .RaisedBy("header.restore", Right::kManage)
                                .Exempting("header.topic_id")
                                .SentBy("header.forwarded_by");
-constexpr Rights kKeyReading = Needs(Right::kRead).On("topic").Exempting("topic_id");
+constexpr Rights kKeyReading =
+    Needs(Right::kRead).On("topic").ForKeys("key_kind").Exempting("topic_id");
+constexpr Rights kListing = kKeyReading.ForKeys("prefix_kind").Exempting("topic_id page_token");
 constexpr Rights kKeyWriting = Needs(Right::kWrite)
                                    .On("topic")
+                                   .ForKeys("key_kind")
                                    .ReadingBy("if_version if_value if_binary_value if_absent")
                                    .Exempting("topic_id")
                                    .Unaudited();
-constexpr Rights kTxn = kKeyWriting.ReadingBy(
-    "conditions.if_version conditions.if_value conditions.if_binary_value conditions.if_absent");
-constexpr Rights kCommit = kKeyWriting.On("txn.topic")
-                               .ReadingBy(
-                                   "txn.conditions.if_version txn.conditions.if_value "
-                                   "txn.conditions.if_binary_value txn.conditions.if_absent")
-                               .Exempting("txn.topic_id")
-                               .SentBy("txn.forwarded_by");
+constexpr Rights kTxn = kKeyWriting.ForKeys("puts.key_kind deletes.key_kind", "conditions.key_kind")
+                            .ReadingBy(
+                                "conditions.if_version conditions.if_value "
+                                "conditions.if_binary_value conditions.if_absent");
+constexpr Rights kCommit =
+    kKeyWriting.On("txn.topic")
+        .ForKeys("txn.puts.key_kind txn.deletes.key_kind", "txn.conditions.key_kind")
+        .ReadingBy(
+            "txn.conditions.if_version txn.conditions.if_value "
+            "txn.conditions.if_binary_value txn.conditions.if_absent")
+        .Exempting("txn.topic_id")
+        .SentBy("txn.forwarded_by");
 // A waiter can delay others, so it needs `write` and `read`, as an acquire does. It counts as a
 // read, because waiters must not use up the quota of the holder's renewals.
 constexpr Rights kAwaitTurn = kKeyReading.RaisedBy("topic", Right::kWrite).ReadingBy("topic");
@@ -120,14 +127,12 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.KeyService/Put", kKeyWriting, kPlain, Repeat::kNever},
     {"/quorum.v1.KeyService/Delete", kKeyWriting, kPlain, Repeat::kNever},
     {"/quorum.v1.KeyService/Txn", kTxn, kPlain, Repeat::kNever},
-    {"/quorum.v1.KeyService/List", kKeyReading.Exempting("topic_id page_token"), kPlain,
-     Repeat::kAlways},
-    {"/quorum.v1.KeyService/Watch", kReading, kPlain, Repeat::kAlways},
+    {"/quorum.v1.KeyService/List", kListing, kPlain, Repeat::kAlways},
+    {"/quorum.v1.KeyService/Watch", kReading.ForKeys("keys"), kPlain, Repeat::kAlways},
 
     {"/quorum.v1.CommitService/Commit", kCommit, kPlain, Repeat::kIfMarked},
 
-    {"/quorum.v1.HistoryService/History", kKeyReading.Exempting("topic_id page_token"), kPlain,
-     Repeat::kAlways},
+    {"/quorum.v1.HistoryService/History", kListing.ForKeys("keys"), kPlain, Repeat::kAlways},
 
     {"/quorum.v1.TurnService/AwaitTurn", kAwaitTurn, kName, Repeat::kAlways},
 

@@ -61,6 +61,9 @@ struct Rights {
     return With(&Rights::raised_by, path).With(&Rights::raised, to);
   }
   constexpr Rights ReadingBy(const char* paths) const { return With(&Rights::read_by, paths); }
+  constexpr Rights ForKeys(const char* paths, const char* of_conditions = "") const {
+    return With(&Rights::keys, paths).With(&Rights::condition_keys, of_conditions);
+  }
   constexpr Rights Exempting(const char* paths) const { return With(&Rights::exempt, paths); }
   constexpr Rights SentBy(const char* path) const { return With(&Rights::sender, path); }
   constexpr Rights Unaudited() const { return With(&Rights::audited, false); }
@@ -79,6 +82,12 @@ struct Rights {
   Right raised = Right::kNode;
   // A request needs `read` too if one of these fields is present, because it then reveals values.
   const char* read_by = "";
+  // The oneofs with the keys or the prefix of the request, which have a field for text and one for
+  // bytes. An unset one stands for the empty key. Without the right on the whole topic, the caller
+  // needs it on a prefix of each key. A method without keys ignores the ACL entries for a prefix.
+  const char* keys = "";
+  // If there are any, `read_by` asks for `read` on these keys instead. An unset one needs nothing.
+  const char* condition_keys = "";
   // The fields with `topic`, `name` or `token` in their names that need no check. Only a test reads
   // the list, so that nobody adds such a field without a decision.
   const char* exempt = "";

@@ -14,8 +14,9 @@
 namespace quorum::transport {
 namespace {
 
-// The audit log shows less of a name.
+// The audit log shows less of a name, and no ACL entry has so long a prefix.
 constexpr size_t kKeptNameBytesMax = 512;
+static_assert(kKeptNameBytesMax > access::kNameSizeMax);
 
 // The node cannot judge the call yet.
 CallError AskAgain(const std::string& why) {
@@ -202,7 +203,7 @@ bool CallAuthorizer::Holds(const Need& need) const {
 }
 
 CallError CallAuthorizer::DenialFor(const Need& need) const {
-  return DenialOf(principal_, table_ != nullptr && table_->HasAnyGrant(principal_), need);
+  return DenialOf(table_.get(), principal_, need);
 }
 
 std::optional<CallError> CallAuthorizer::CheckNeed(const Need& need) {
@@ -282,12 +283,32 @@ std::optional<CallError> CallAuthorizer::CheckSenders(const google::protobuf::Me
 }
 
 std::optional<CallError> CallAuthorizer::JudgeWhole(const google::protobuf::Message& request) {
-  for (Need& need : rules_.NeedsOf(request)) {
-    if (auto error = CheckNeed(need)) return error;
+  for (const Need& need : rules_.NeedsOf(request)) {
+    if (auto error = JudgeNeed(request, need)) return error;
     NoteNeed(need);
-    const bool is_stream = rules_.streams_requests() || rules_.streams_responses();
-    if (is_stream && need.topic.has_value()) kept_needs_.push_back(std::move(need));
   }
+  return std::nullopt;
+}
+
+// A stream keeps its keys even if it has the whole topic now, so that it outlives a narrowed grant.
+std::optional<CallError> CallAuthorizer::JudgeNeed(const google::protobuf::Message& request,
+                                                   Need need) {
+  const bool is_kept =
+      need.topic.has_value() && (rules_.streams_requests() || rules_.streams_responses());
+  const bool has_topic = Holds(need);
+  if (has_topic && !is_kept) return std::nullopt;
+  const auto check = [&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
+    std::optional<CallError> error = CheckNeed(need);
+    if (!error.has_value() && is_kept) kept_needs_.push_back(need);
+    return error;
+  };
+  const std::vector<absl::string_view> keys = rules_.KeysOf(request, need.right);
+  if (keys.empty()) return check();
+  for (const absl::string_view key : keys) {
+    need.key = std::string(key.substr(0, kKeptNameBytesMax));
+    if (auto error = check()) return error;
+  }
+  is_confined_ = is_confined_ || (!has_topic && need.right == rules_.rights().right);
   return std::nullopt;
 }
 
@@ -322,6 +343,12 @@ void CallAuthorizer::AddDenials(google::protobuf::Message* response) const {
 bool CallAuthorizer::CanSee(absl::string_view topic) const {
   MutexLock lock(&mutex_);
   return is_node() || MayWaive() || (table_ != nullptr && table_->MayDescribe(principal_, topic));
+}
+
+// The credential decides, because any client can set `forwarded_by`.
+bool CallAuthorizer::IsConfined() const {
+  MutexLock lock(&mutex_);
+  return is_confined_ && is_entry_node() && !MayWaive();
 }
 
 void CallAuthorizer::Describe(v1::DescribeCallerResponse* response) const {

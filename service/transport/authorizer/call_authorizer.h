@@ -3,7 +3,7 @@
 //
 //   Admit      the headers have come: who calls, and does the caller hold the right on any topic?
 //   Recheck    a request has come, or a stream is open: does all that still hold?
-//   Authorize  the request is parsed: does the caller hold the right on each of its topics?
+//   Authorize  the request is parsed: does the caller hold the right on each topic or key?
 //   End        the audit line gets its outcome.
 //
 // Under --access=audit a denial is *waived*: it is logged as `would_deny`, and the request goes on
@@ -61,6 +61,7 @@ class CallAuthorizer final : public Caller {
   const std::string& principal() const override { return principal_; }
   bool is_node() const override { return credential_.is_node(); }
   bool CanSee(absl::string_view topic) const override;
+  bool IsConfined() const override;
   std::optional<CallError> AuthorizeTopic(const std::string& topic) override;
   void Describe(v1::DescribeCallerResponse* response) const override;
   void NoteScanned(uint64_t bytes) override;
@@ -89,6 +90,8 @@ class CallAuthorizer final : public Caller {
   std::optional<CallError> CheckSenders(const google::protobuf::Message& request)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::optional<CallError> JudgeWhole(const google::protobuf::Message& request)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::optional<CallError> JudgeNeed(const google::protobuf::Message& request, Need need)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void JudgeEntries(google::protobuf::Message* request) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool Holds(const Need& need) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -134,11 +137,12 @@ class CallAuthorizer final : public Caller {
   bool waived_ ABSL_GUARDED_BY(mutex_) = false;
   // The present request has been counted as denied.
   bool counted_ ABSL_GUARDED_BY(mutex_) = false;
+  bool is_confined_ ABSL_GUARDED_BY(mutex_) = false;
   bool is_open_in_ledger_ ABSL_GUARDED_BY(mutex_) = false;
   uint64_t requests_ ABSL_GUARDED_BY(mutex_) = 0;
   // The response bytes that the minimum quota charge per request already covers.
   uint64_t prepaid_ ABSL_GUARDED_BY(mutex_) = 0;
-  // The topic permissions that are rechecked while the stream is open.
+  // The permissions on topics and keys that are rechecked while the stream is open.
   std::vector<Need> kept_needs_ ABSL_GUARDED_BY(mutex_);
   std::vector<DeniedEntry> denied_ ABSL_GUARDED_BY(mutex_);
   // The audit line that is still to be written. Its decision, topics and lists grow.

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "service/access/principal.h"
 #include "service/access/role.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::transport {
 namespace {
@@ -59,6 +60,15 @@ std::string ExplainLack(const Need& need) {
   return absl::StrCat(lack, ": ask an administrator to grant the role ", name);
 }
 
+// It must not suggest an entry for the whole topic, which would open the keys of all tenants.
+std::string ExplainLackOfTenant(const Need& need) {
+  const std::string keys = need.key.has_value() ? absl::StrCat("\"", text::Shown(*need.key), "\"")
+                                                : "all keys, as this call needs";
+  return absl::StrCat("is confined to prefixes in ", *need.topic, ", and lacks the role ",
+                      RoleFor(need), " on ", keys,
+                      ": use the calls for keys, and begin each key with a prefix and its slash");
+}
+
 }  // namespace
 
 bool Meets(const access::Table& table, const std::string& principal, const Need& need) {
@@ -69,8 +79,9 @@ bool Meets(const access::Table& table, const std::string& principal, const Need&
   }
   const std::optional<Role> role = LeastRole(need);
   if (!role.has_value()) return false;
-  return need.topic.has_value() ? table.Allows(principal, *role, *need.topic)
-                                : table.HasAnywhere(principal, *role);
+  if (!need.topic.has_value()) return table.HasAnywhere(principal, *role);
+  return need.key.has_value() ? table.AllowsKey(principal, *role, *need.topic, *need.key)
+                              : table.Allows(principal, *role, *need.topic);
 }
 
 const char* RoleFor(const Need& need) {
@@ -84,7 +95,11 @@ bool IsWorthAnAuditLine(const Need& need) {
          role == Role::kAdmin;
 }
 
-CallError DenialOf(const std::string& principal, bool has_a_grant, const Need& need) {
+CallError DenialOf(const access::Table* table, const std::string& principal, const Need& need) {
+  const bool has_a_grant = table != nullptr && table->HasAnyGrant(principal);
+  const bool is_tenant = has_a_grant && need.topic.has_value() &&
+                         (need.right == Right::kRead || need.right == Right::kWrite) &&
+                         table->HasPrefixIn(principal, *need.topic);
   CallError error =
       principal == access::kAnonymous && !has_a_grant
           ? CallError(
@@ -93,7 +108,8 @@ CallError DenialOf(const std::string& principal, bool has_a_grant, const Need& n
                              "ACL entry: send the credentials of a principal with the role ",
                              RoleFor(need)))
           : CallError(v1::ERROR_REASON_ACCESS_DENIED,
-                      absl::StrCat(principal, " ", ExplainLack(need)));
+                      absl::StrCat(principal, " ",
+                                   is_tenant ? ExplainLackOfTenant(need) : ExplainLack(need)));
   error.With("principal", principal).With("role", RoleFor(need)).Refused();
   if (need.topic.has_value()) error.With("topic", *need.topic);
   return error;

@@ -22,7 +22,7 @@ const char* RoleFor(const Need& need);
 bool IsWorthAnAuditLine(const Need& need);
 
 // ACCESS_DENIED, or UNAUTHENTICATED for `anonymous` without any grant. It depends only on the
-// arguments, so it does not reveal whether the topic exists.
-CallError DenialOf(const std::string& principal, bool has_a_grant, const Need& need);
+// arguments, so it does not reveal whether the topic exists. `table` is null if there is none yet.
+CallError DenialOf(const access::Table* table, const std::string& principal, const Need& need);
 
 }  // namespace quorum::transport

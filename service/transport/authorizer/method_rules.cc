@@ -41,24 +41,35 @@ std::vector<FieldPath> ResolvePaths(const Descriptor& request, const char* paths
   return resolved;
 }
 
-// Calls `visit` with each message that holds the last field of the path. `message` holds the field
-// at `level`. A field that can be absent is skipped if it is.
+// Calls `visit` with each message that the fields from `next` to `end` lead to.
 template <typename Visit>
 // NOLINTNEXTLINE(misc-no-recursion): the length of the path is the bound.
-void VisitHolders(const Message& message, const FieldPath& path, size_t level, const Visit& visit) {
-  const FieldDescriptor* field = path[level];
+void VisitMessages(const Message& message, FieldPath::const_iterator next,
+                   FieldPath::const_iterator end, const Visit& visit) {
+  if (next == end) return visit(message);
+  const FieldDescriptor* field = *next;
   const google::protobuf::Reflection& reflection = *message.GetReflection();
-  if (field->has_presence() && !reflection.HasField(message, field)) return;
-  if (level + 1 == path.size()) return visit(message);
-  if (!field->is_repeated()) {
-    return VisitHolders(reflection.GetMessage(message, field), path, level + 1, visit);
-  }
-  for (int i = 0; i < reflection.FieldSize(message, field); ++i) {
-    VisitHolders(reflection.GetRepeatedMessage(message, field, i), path, level + 1, visit);
+  if (field->is_repeated()) {
+    for (int i = 0; i < reflection.FieldSize(message, field); ++i) {
+      VisitMessages(reflection.GetRepeatedMessage(message, field, i), next + 1, end, visit);
+    }
+  } else if (reflection.HasField(message, field)) {
+    VisitMessages(reflection.GetMessage(message, field), next + 1, end, visit);
   }
 }
 
-bool IsRaised(const Message& message, const FieldPath& path, size_t level) {
+// Calls `visit` with each message that holds the last field of the path. `message` holds the field
+// at `level`. A field that can be absent is skipped if it is.
+template <typename Visit>
+void VisitHolders(const Message& message, const FieldPath& path, ptrdiff_t level,
+                  const Visit& visit) {
+  const FieldDescriptor* field = path.back();
+  VisitMessages(message, path.begin() + level, path.end() - 1, [&](const Message& holder) {
+    if (!field->has_presence() || holder.GetReflection()->HasField(holder, field)) visit(holder);
+  });
+}
+
+bool IsRaised(const Message& message, const FieldPath& path, ptrdiff_t level) {
   if (path.empty()) return false;
   bool raised = false;
   const FieldDescriptor* field = path.back();
@@ -116,6 +127,8 @@ MethodRules::MethodRules(const Method& method)
   topics_ = ResolvePaths(request, rights().topics);
   for (Path& path : ResolvePaths(request, rights().raised_by)) raised_by_ = std::move(path);
   read_by_ = ResolvePaths(request, rights().read_by);
+  keys_ = ResolveKeys(rights().keys);
+  condition_keys_ = ResolveKeys(rights().condition_keys);
   const char* sender = rights().sender;
   if (request.FindFieldByName("forwarded_by") != nullptr) sender = "forwarded_by";
   if (request.FindFieldByName("envelope") != nullptr) sender = "envelope.from.node_id";
@@ -123,6 +136,22 @@ MethodRules::MethodRules(const Method& method)
   if (rights().naming != Rights::Naming::kEntries) return;
   CHECK(topics_.size() == 1 && topics_[0].size() == 2 && topics_[0][0]->is_repeated()) << name();
   CHECK(raised_by_.empty() || (raised_by_.size() > 2 && raised_by_[1]->is_repeated())) << name();
+}
+
+std::vector<MethodRules::KeyPath> MethodRules::ResolveKeys(const char* paths) const {
+  std::vector<KeyPath> resolved;
+  for (const absl::string_view text : absl::StrSplit(paths, ' ', absl::SkipEmpty())) {
+    KeyPath& path = resolved.emplace_back();
+    const std::vector<std::string> names = absl::StrSplit(text, '.');
+    const Descriptor* type = declared_.input_type();
+    for (size_t i = 0; i + 1 < names.size() && type != nullptr; ++i) {
+      path.holder.push_back(type->FindFieldByName(names[i]));
+      type = path.holder.back() == nullptr ? nullptr : path.holder.back()->message_type();
+    }
+    path.oneof = type == nullptr ? nullptr : type->FindOneofByName(names.back());
+    CHECK(path.oneof != nullptr) << name() << " has no oneof " << text;
+  }
+  return resolved;
 }
 
 std::vector<int32_t> MethodRules::SendersOf(const Message& request) const {
@@ -153,6 +182,25 @@ std::vector<Need> MethodRules::NeedsOf(const Message& request) const {
     needs.push_back({Right::kRead, needs.front().topic});
   }
   return needs;
+}
+
+std::vector<absl::string_view> MethodRules::KeysOf(const Message& request, Right right) const {
+  const bool of_conditions = right == Right::kRead && !condition_keys_.empty();
+  std::vector<absl::string_view> keys;
+  for (const KeyPath& path : of_conditions ? condition_keys_ : keys_) {
+    VisitMessages(request, path.holder.begin(), path.holder.end(), [&](const Message& holder) {
+      const google::protobuf::Reflection& reflection = *holder.GetReflection();
+      if (const FieldDescriptor* field = reflection.GetOneofFieldDescriptor(holder, path.oneof)) {
+        std::string copy;
+        const std::string& key = reflection.GetStringReference(holder, field, &copy);
+        CHECK(&key != &copy) << field->full_name() << " is not stored as a string";
+        keys.emplace_back(key);
+      } else if (!of_conditions) {
+        keys.emplace_back();
+      }
+    });
+  }
+  return keys;
 }
 
 std::vector<DeniedEntry> MethodRules::ClearDenied(

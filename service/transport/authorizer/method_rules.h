@@ -1,7 +1,7 @@
 // MethodRules holds the access rules of one RPC method (its row in dispatch/methods.cc). It uses
-// protobuf reflection to find the topic and sender fields that the row names. So the authorizer
-// checks the same parsed request that the handler executes, and needs no code for any single
-// method.
+// protobuf reflection to find the topic, key and sender fields that the row names. So the
+// authorizer checks the same parsed request that the handler executes, and needs no code for any
+// single method.
 //
 // Thread: any; an object is constant after its construction.
 
@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/string_view.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/dispatch/methods.h"
 
@@ -28,6 +29,8 @@ namespace quorum::transport {
 struct Need {
   Right right = Right::kNode;
   std::optional<std::string> topic = std::nullopt;
+  // If present, the right on a prefix of this key is enough.
+  std::optional<std::string> key = std::nullopt;
 };
 
 // An entry of a batch that the handler must not execute.
@@ -61,6 +64,10 @@ class MethodRules {
   std::vector<int32_t> SendersOf(const google::protobuf::Message& request) const;
   // For a request that is not a batch.
   std::vector<Need> NeedsOf(const google::protobuf::Message& request) const;
+  // The keys and prefixes for which the request needs `right`, as views of the request. Empty if
+  // only the right on the whole topic is enough.
+  std::vector<absl::string_view> KeysOf(const google::protobuf::Message& request,
+                                        Right right) const;
 
   // Clears the entries of a batch that `allows` refuses, as Caller::Authorize says, and returns
   // them.
@@ -74,6 +81,13 @@ class MethodRules {
 
  private:
   using Path = std::vector<const google::protobuf::FieldDescriptor*>;
+  struct KeyPath {
+    // Leads to the messages that hold the oneof. Empty for the request itself.
+    Path holder;
+    const google::protobuf::OneofDescriptor* oneof = nullptr;
+  };
+
+  std::vector<KeyPath> ResolveKeys(const char* paths) const;
 
   const Method& method_;
   const google::protobuf::MethodDescriptor& declared_;
@@ -82,6 +96,8 @@ class MethodRules {
   // The field that, if set, requires a stronger right (Rights::raised_by). Empty if there is none.
   Path raised_by_;
   std::vector<Path> read_by_;
+  std::vector<KeyPath> keys_;
+  std::vector<KeyPath> condition_keys_;
   std::vector<Path> senders_;
 };
 

@@ -7,9 +7,10 @@ from gate_support import batch, commit, record
 NAMED_ID = 2**62
 TOPIC_ROLES = ("read", "write", "fence", "manage")
 CLUSTER_ROLES = ("observe", "operate", "admin")
-# The holders of a role on the topic `orders`, on another topic, and on the cluster.
-HOLDERS = [*TOPIC_ROLES, *(f"{role}-elsewhere" for role in TOPIC_ROLES), *CLUSTER_ROLES]
-DESCRIBERS = {*TOPIC_ROLES, *CLUSTER_ROLES}
+# The holders of a role on the topic `orders`, on another topic, and on the cluster. The tenant may
+# read and write a prefix in `orders`, which no key below has.
+HOLDERS = [*TOPIC_ROLES, *(f"{role}-elsewhere" for role in TOPIC_ROLES), *CLUSTER_ROLES, "tenant"]
+DESCRIBERS = {*TOPIC_ROLES, *CLUSTER_ROLES, "tenant"}
 MANAGERS = {"manage", "admin"}
 FENCERS = {"fence", *MANAGERS}
 WRITERS = {"write", *FENCERS}
@@ -62,7 +63,7 @@ CALLS: list[tuple[str, dict[str, Any], set[str]]] = [
     ("Append", record("orders"), WRITERS),
     ("AppendBatch", batch("orders"), WRITERS),
     ("AppendStream", batch("orders"), WRITERS),
-    ("InitProducer", {}, WRITERS | {f"{role}-elsewhere" for role in TOPIC_ROLES[1:]}),
+    ("InitProducer", {}, {*WRITERS, *(f"{role}-elsewhere" for role in TOPIC_ROLES[1:]), "tenant"}),
     ("InitProducer", {**PLACE, "name": "owner"}, FENCERS),
     ("Append", record("orders", producer=STAMP), FENCERS),
     ("UploadSnapshot", {"header": {**PLACE, "end_offset": 1, "producer": STAMP}}, FENCERS),

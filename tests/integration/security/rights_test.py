@@ -107,6 +107,7 @@ class RightsTest(unittest.TestCase):
         for topic in ("orders", "other", "secret"):
             cls.cluster.create_topic(topic, replicas=1)
         grants = [grant(f"jwt:{role}", role) for role in CLUSTER_ROLES]
+        grants += [grant("jwt:tenant", role, "orders/k/*") for role in ("read", "write")]
         for role in TOPIC_ROLES:
             grants += [grant(f"jwt:{role}", role, "orders"),
                        grant(f"jwt:{role}-elsewhere", role, "other")]

@@ -103,7 +103,7 @@ TEST(EntriesTest, GoodGrantsPass) {
                                 "dns:a", "jwt:system:serviceaccount:shop:*", "token:ci"}) {
     EXPECT_EQ(FindFault(AclEntry{principal, Role::kAdmin}), "");
   }
-  for (const char* topic : {"*", "a", "a*", "_*", ".*", "..*"}) {
+  for (const char* topic : {"*", "a", "a*", "_*", ".*", "..*", "a/b/*", "a//registry/b c/*"}) {
     EXPECT_EQ(FindFault(AclEntry{"cn:a", Role::kRead, topic}), "");
   }
 }
@@ -125,7 +125,20 @@ TEST(EntriesTest, EachFaultOfAGrantIsNamed) {
       {{"cn:a", Role::kObserve, "a"}, "takes no topic"},
       {{"cn:a", Role::kManage}, "needs a topic"},
       {{"cn:a", Role::kRead, "a*b"}, "only at the end"},
-      {{"cn:a", Role::kRead, "a/b"}, "letters, digits"},
+      {{"cn:a", Role::kRead, "a:b"}, "letters, digits"},
+      {{"cn:a", Role::kRead, "a:b/c/*"}, "letters, digits"},
+      {{"cn:a", Role::kRead, "a/b"}, "must end in"},
+      {{"cn:a", Role::kRead, "a/b*"}, "must end in"},
+      {{"cn:a", Role::kRead, "a/*"}, "name only the topic"},
+      {{"cn:a", Role::kRead, "a//*"}, "1 to 255"},
+      {{"cn:a", Role::kRead, "a/b\n/*"}, "1 to 255"},
+      {{"cn:a", Role::kRead, "a/" + std::string(256, 'b') + "/*"}, "1 to 255"},
+      {{"cn:a", Role::kRead, "a/*/b/*"}, "without '*'"},
+      {{"cn:a", Role::kRead, "a*/b/*"}, "one topic"},
+      {{"cn:a", Role::kRead, "/b/*"}, "TOPIC/PREFIX/*"},
+      {{"cn:a", Role::kRead, "__metadata/token/*"}, "belong to the system"},
+      {{"cn:a", Role::kFence, "a/b/*"}, "only read or write"},
+      {{"cn:a", Role::kManage, "a/b/*"}, "only read or write"},
       {{"cn:a", Role::kRead, "__metadata"}, "belong to the system"},
       {{"cn:a", Role::kRead, "__*"}, "belong to the system"},
   };
@@ -145,6 +158,7 @@ TEST(EntriesTest, TokensAndQuotasAreChecked) {
   }
   EXPECT_NE(FindFault(TopicQuota{"a*", 0}), "");
   EXPECT_NE(FindFault(TopicQuota{"", 1}), "");
+  EXPECT_NE(FindFault(TopicQuota{"a/b/*", 1}), "");
 }
 
 TEST(EntriesTest, ASecretInThePlaceOfANameIsRefusedAndNotShown) {

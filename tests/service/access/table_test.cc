@@ -56,6 +56,29 @@ TEST(TableTest, AStarInANameIsNoPattern) {
   EXPECT_FALSE(table.Allows("cn:a", Role::kRead, "orders*"));
 }
 
+TEST(TableTest, AnEntryForAPrefixGivesItsRoleOnlyOnItsKeys) {
+  const Table table = TableOfGrants({{"cn:a", Role::kRead, "t/acme/*"},
+                                     {"cn:a", Role::kWrite, "t/acme/own/*"},
+                                     {"cn:a", Role::kFence, "whole"},
+                                     {"anyone", Role::kRead, "t/public/*"}});
+  for (const char* key : {"acme/", "acme/k", "acme/own/k", "public/k"}) {
+    EXPECT_TRUE(table.AllowsKey("cn:a", Role::kRead, "t", key)) << key;
+    EXPECT_FALSE(table.AllowsKey("cn:a", Role::kRead, "t2", key)) << key;
+  }
+  for (const char* key : {"", "*", "acme", "acme*", "acme2/k", "/acme/k", "t/acme/k"}) {
+    EXPECT_FALSE(table.AllowsKey("cn:a", Role::kRead, "t", key)) << key;
+  }
+  EXPECT_TRUE(table.AllowsKey("cn:a", Role::kWrite, "t", "acme/own/k"));
+  EXPECT_FALSE(table.AllowsKey("cn:a", Role::kWrite, "t", "acme/k"));
+  EXPECT_FALSE(table.AllowsKey("cn:b", Role::kRead, "t", "acme/k"));
+  EXPECT_TRUE(table.AllowsKey("cn:a", Role::kWrite, "whole", ""));
+  EXPECT_TRUE(table.MayDescribe("cn:b", "t"));
+  for (const char* topic : {"t", "t/acme/k", "t/acme/*"}) {
+    EXPECT_FALSE(table.Allows("cn:a", Role::kRead, topic)) << topic;
+  }
+  EXPECT_FALSE(table.MayDescribe("cn:a", "t/acme/k"));
+}
+
 std::string DrawWord(Prng* prng, const char* letters) {
   std::string word;
   for (uint64_t size = 1 + prng->Below(3); size > 0; --size) word += letters[prng->Below(2)];

@@ -131,6 +131,8 @@ TEST(AccessRecordsTest, HaveTheKeysOfTheSchemaAndTombstonesRemoveThem) {
   const access::Change change = OneOfEachKind();
   const std::map<std::string, AccessRecord> records = {
       {"grant/read/orders-*/uri:spiffe://a/b*", {kSlashedGrant}},
+      {"grant/read/t%2Fa%252F%2Fb%2F*/uri:a/b",
+       {access::AclEntry{"uri:a/b", Role::kRead, "t/a%2F/b/*"}}},
       {"grant/admin//cn:first", {kFirstAdmin}},
       {"token/ci/a", {change.put_tokens[0]}},
       {"quota/uri:spiffe://a/*", {change.put_quotas[0]}},

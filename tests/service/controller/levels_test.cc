@@ -13,6 +13,8 @@
 #include <variant>
 #include <vector>
 
+#include "service/access/entries.h"
+#include "service/access/principal.h"
 #include "service/base/format_level.h"
 #include "service/base/log/record_codec.h"
 #include "service/base/plant.h"
@@ -164,6 +166,21 @@ TEST(LevelsTest, BesideAnOldNodeAppendsCommitButNothingIsCompressedOrCompacted) 
   plants::SetPlant(Plant::kLevelHoldsNothingBack);
   EXPECT_EQ(WritesBesideAnOldNode(), std::pair(true, true));
   plants::SetPlant(Plant::kNone);
+}
+
+TEST(LevelsTest, AnEntryForAPrefixWaitsForItsLevel) {
+  Programs programs(kFormatLevelTenants - 1);
+  programs.Update({1, 2, 3, 4}, kFormatLevelMax);
+  AccessAlteration alteration{{}, access::kNode};
+  alteration.change.put_grants = {{"cn:a", access::Role::kRead, "t"},
+                                  {"cn:a", access::Role::kWrite, "t/acme/*"}};
+  const ControllerResult early = programs.cluster.Ask(alteration);
+  EXPECT_EQ(early.error, Error::kLevelTooLow);
+  EXPECT_THAT(early.message, HasSubstr("quorumctl cluster upgrade"));
+  EXPECT_EQ(programs.catalog().access().grants.size(), 0u);
+  ASSERT_EQ(programs.cluster.Ask(ClusterUpgrade()).error, Error::kNone);
+  EXPECT_EQ(programs.cluster.Ask(alteration).error, Error::kNone);
+  EXPECT_EQ(programs.catalog().access().grants.size(), 2u);
 }
 
 TEST(LevelsTest, TheNextLevelNeedsTheCommandAndEveryNode) {

@@ -49,6 +49,7 @@ class NamedCaller final : public Caller {
   const std::string& principal() const override { return name_; }
   bool is_node() const override { return false; }
   bool CanSee(absl::string_view /*topic*/) const override { return true; }
+  bool IsConfined() const override { return false; }
   std::optional<CallError> AuthorizeTopic(const std::string& topic) override {
     if (denied_.count(topic) == 0) return std::nullopt;
     return CallError(v1::ERROR_REASON_ACCESS_DENIED, "the test says so");

@@ -179,6 +179,9 @@ void WatchSources::StartTail(size_t index, std::optional<OffsetAndEpoch> from) {
     request.set_earliest(true);
   }
   if (from.has_value() && from->epoch > Epoch(0)) request.set_last_epoch(from->epoch.value());
+  // A relayed tail has all keys, so it runs as the node: the caller may have only a prefix.
+  CallOptions own = spec_.options;
+  own.caller = nullptr;
   std::shared_ptr<PartitionTail> tail;
   {
     MutexLock lock(&mutex_);
@@ -188,7 +191,7 @@ void WatchSources::StartTail(size_t index, std::optional<OffsetAndEpoch> from) {
       request.set_latest(true);
     }
     const auto sink = std::make_shared<Sink>(shared_from_this(), index);
-    tail = std::make_shared<PartitionTail>(tables_.readers(), request, spec_.options, sink);
+    tail = std::make_shared<PartitionTail>(tables_.readers(), request, std::move(own), sink);
     sink->tail = sources_[index].tail = tail;
   }
   TailStart start;

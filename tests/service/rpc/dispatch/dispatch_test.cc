@@ -22,6 +22,7 @@
 #include "grpc/reflection/v1alpha/reflection.pb.h"
 #include "quorum/v1/admin.pb.h"
 #include "quorum/v1/every_schema.h"
+#include "quorum/v1/key.pb.h"
 #include "quorum/v1/log.pb.h"
 #include "quorum/v1/observer.pb.h"
 #include "quorum/v1/voter.pb.h"
@@ -204,6 +205,82 @@ TEST(MethodsTest, APlantedFieldIsFoundInEachRequestThatHoldsIt) {
                                             "AppendBatch topics.partitions.producer.copy_topic",
                                             "AppendStream topics.partitions.producer.copy_topic",
                                             "UploadSnapshot header.producer.copy_topic"}));
+}
+
+// The fields of a tenant's requests that lead to no other key. A page token of List stays within
+// its prefix, and History seals its own (service/frontend/keys/image_seal.h). Only a node may send
+// a tenant's `producer`.
+constexpr char kFieldsWithoutKeys[] =
+    "binary binary_value cluster_id committed_epoch committed_offset forwarded_by if_absent "
+    "if_binary_value if_owner if_value if_version keys_only min_offset no_forward page_size "
+    "page_token partition partition_count producer progress_interval resume_token retry since "
+    "stale_ok timeout topic topic_id ttl turn until value waited";
+
+// Adds the fields below `path` that the row does not check, and that the list above lacks.
+void AddUndecidedFields(const Descriptor& type, const std::string& path, const Rights& rights,
+                        std::vector<std::string>* found) {
+  const auto has = [](const std::string& list, const std::string& word) {
+    return absl::StrContains(" " + list + " ", " " + word + " ");
+  };
+  for (int i = 0; i < type.field_count(); ++i) {
+    const FieldDescriptor& field = *type.field(i);
+    const std::string name(field.name());
+    const auto* oneof = field.real_containing_oneof();
+    const bool is_checked = oneof != nullptr &&
+                            has(absl::StrCat(rights.keys, " ", rights.condition_keys),
+                                absl::StrCat(path, oneof->name())) &&
+                            has("key binary_key prefix binary_prefix", name);
+    if (is_checked || has(kFieldsWithoutKeys, name)) continue;
+    if (field.message_type() == nullptr) {
+      found->push_back(path + name);
+    } else {
+      AddUndecidedFields(*field.message_type(), path + name + ".", rights, found);
+    }
+  }
+}
+
+TEST(MethodsTest, EachFieldThatATenantMaySendIsCheckedOrExcused) {
+  std::vector<std::string> open;
+  for (const MethodDescriptor* method : DeclaredMethods()) {
+    const std::string path = absl::StrCat("/", method->service()->full_name(), "/", method->name());
+    const auto row = std::find_if(AllMethods().begin(), AllMethods().end(),
+                                  [&path](const Method& one) { return path == one.path; });
+    if (row == AllMethods().end() || *row->rights.keys == '\0') continue;
+    open.emplace_back(method->name());
+    std::vector<std::string> undecided;
+    AddUndecidedFields(*method->input_type(), "", row->rights, &undecided);
+    EXPECT_EQ(undecided, std::vector<std::string>()) << path;
+  }
+  std::sort(open.begin(), open.end());
+  EXPECT_EQ(open, (std::vector<std::string>{"AwaitTurn", "Commit", "Delete", "Get", "Get",
+                                            "History", "List", "Put", "Txn", "Watch"}));
+}
+
+TEST(MethodsTest, APlantedKeyFieldIsFound) {
+  google::protobuf::FileDescriptorProto file;
+  v1::TxnRequest::descriptor()->file()->CopyTo(&file);
+  const auto plant = [](google::protobuf::DescriptorProto* message, const char* name) {
+    google::protobuf::FieldDescriptorProto* field = message->add_field();
+    field->set_name(name);
+    field->set_number(999);
+    field->set_type(google::protobuf::FieldDescriptorProto::TYPE_BYTES);
+  };
+  google::protobuf::DescriptorProto& txn =
+      *file.mutable_message_type(v1::TxnRequest::descriptor()->index());
+  plant(&txn, "key");
+  plant(txn.mutable_nested_type(v1::TxnRequest::Delete::descriptor()->index()), "range_end");
+  google::protobuf::DescriptorPool pool;
+  for (const auto* needed :
+       {google::protobuf::Duration::descriptor(), google::protobuf::Timestamp::descriptor()}) {
+    google::protobuf::FileDescriptorProto copy;
+    needed->file()->CopyTo(&copy);
+    ASSERT_NE(pool.BuildFile(copy), nullptr);
+  }
+  ASSERT_NE(pool.BuildFile(file), nullptr);
+  std::vector<std::string> undecided;
+  AddUndecidedFields(*pool.FindMessageTypeByName("quorum.v1.TxnRequest"), "",
+                     MethodAt("/quorum.v1.KeyService/Txn").rights, &undecided);
+  EXPECT_EQ(undecided, (std::vector<std::string>{"deletes.range_end", "key"}));
 }
 
 TEST(MethodsTest, OnlyMethodsForNodesTakeAnEnvelope) {

@@ -8,6 +8,7 @@
 #include <array>
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -18,12 +19,16 @@
 
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/admin.pb.h"
+#include "quorum/v1/commit.pb.h"
+#include "quorum/v1/key.pb.h"
 #include "quorum/v1/log.pb.h"
 #include "service/access/static_token.h"
 #include "service/access/table.h"
+#include "service/base/check.h"
 #include "service/base/digest.h"
 #include "service/rpc/dispatch/service.h"
 #include "service/rpc/messages.h"
+#include "service/rpc/peer_calls.h"
 #include "service/transport/authorizer/audit_log.h"
 #include "service/transport/authorizer/call_authorizer.h"
 #include "service/transport/authorizer/guarded_call.h"
@@ -176,6 +181,71 @@ TEST_F(AuthorizerTest, AStreamEndsInTheFirstRoundAfterARevocation) {
   entries_.grants.erase(entries_.grants.begin());
   Publish();
   EXPECT_EQ(ReasonOf(tail->RecheckStream()), v1::ERROR_REASON_ACCESS_DENIED);
+}
+
+class TenantTest : public AuthorizerTest {
+ protected:
+  TenantTest() { GrantPrefixes(); }
+
+  void GrantPrefixes() {
+    entries_.grants = {{"token:a", access::Role::kRead, "t/acme/*"},
+                       {"token:a", access::Role::kRead, "t/shared/*"},
+                       {"token:a", access::Role::kWrite, "t/acme/*"}};
+    Publish();
+  }
+
+  // Returns null if the request is denied.
+  template <typename Request>
+  std::unique_ptr<CallAuthorizer> Send(const std::string& text) {
+    auto caller = std::make_unique<CallAuthorizer>(
+        authorizer_, rules_.emplace_back(MethodAt(PathOf<Request>())), call_);
+    auto request = MessageOfText<Request>(text);
+    if (caller->Admit().has_value() || caller->Authorize(&request).has_value()) return nullptr;
+    return caller;
+  }
+
+  std::deque<MethodRules> rules_;
+};
+
+TEST_F(TenantTest, AConditionNeedsReadOnItsKeyAndThatOfAnOwnerNothing) {
+  const auto passes = [this](const char* conditions) {
+    return Send<v1::TxnRequest>(
+               absl::StrCat(R"(topic: "t" puts { key: "acme/k" } )", conditions)) != nullptr;
+  };
+  EXPECT_TRUE(passes("conditions { if_owner {} }"));
+  EXPECT_TRUE(
+      passes(R"(conditions { key: "shared/k" if_absent: true } conditions { if_owner {} })"));
+  EXPECT_FALSE(passes(R"(conditions { key: "beta/k" if_value: "guess" })"));
+}
+
+TEST_F(TenantTest, APrefixIsCheckedAsTextAndAsBytes) {
+  EXPECT_NE(Send<v1::ListRequest>(R"(topic: "t" binary_prefix: "acme/\377")"), nullptr);
+  EXPECT_EQ(Send<v1::ListRequest>(R"(topic: "t" prefix: "acme")"), nullptr);
+  EXPECT_EQ(Send<v1::ListRequest>(R"(topic: "t" binary_prefix: "acme")"), nullptr);
+}
+
+TEST_F(TenantTest, OnlyARoleOnTheWholeTopicLiftsTheConfinement) {
+  const auto is_confined = [this] {
+    const auto caller = Send<v1::CommitRequest>(R"(txn { topic: "t" forwarded_by: 2
+        puts { key: "acme/k" } conditions { key: "acme/k" if_absent: true } })");
+    return CHECK_NOTNULL(caller.get())->IsConfined();
+  };
+  EXPECT_TRUE(is_confined());
+  entries_.grants.insert({"token:a", access::Role::kWrite, "t"});
+  Publish();
+  EXPECT_FALSE(is_confined());
+}
+
+TEST_F(TenantTest, AWatchEndsWithTheEntryForItsPrefix) {
+  const auto outlives = [this](const char* revoked) {
+    GrantPrefixes();
+    const auto watch = Send<v1::WatchRequest>(R"(topic: "t" prefix: "acme/")");
+    entries_.grants.erase({"token:a", access::Role::kRead, revoked});
+    Publish();
+    return !CHECK_NOTNULL(watch.get())->RecheckStream().has_value();
+  };
+  EXPECT_TRUE(outlives("t/shared/*"));
+  EXPECT_FALSE(outlives("t/acme/*"));
 }
 
 TEST_F(AuthorizerTest, AStreamOutlivesTheLoadingOfTheCatalogButNotItsToken) {
