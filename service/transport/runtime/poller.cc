@@ -27,6 +27,8 @@ constexpr Duration kIdleWaitMax = std::chrono::milliseconds(50);
 // After an event, gRPC's first look at the empty queue reads no socket. Each further one reads a
 // single socket, which may bring no event.
 constexpr int kIdleLooks = 4;
+// A function that is due soon lets at most so many events go first.
+constexpr int kEventsBeforeSoonMax = 128;
 
 std::atomic<size_t> g_poller_count{1};
 thread_local Poller* t_poller = nullptr;
@@ -83,12 +85,16 @@ Poller& Poller::Near() {
   return *All()[next++ % All().size()];
 }
 
+bool Poller::IsCurrent() const { return t_poller == this; }
+
 void Poller::RunAfter(Duration wait, std::function<void()> run) {
-  Timer::Start(&queue_, wait, std::move(run));
+  if (wait > Duration::zero() || !IsCurrent()) return Timer::Start(&queue_, wait, std::move(run));
+  if (soon_.empty()) events_before_soon_ = kEventsBeforeSoonMax;
+  soon_.push_back(std::move(run));
 }
 
 void Poller::RunWhenIdle(std::function<void()> run) {
-  CHECK(t_poller == this);
+  CHECK(IsCurrent());
   if (when_idle_.empty()) {
     idle_due_ = SystemClock().Now() + kIdleWaitMax;
     events_until_due_ = kIdleWaitEventsMax;
@@ -123,6 +129,16 @@ void Poller::Run() {
 }
 
 bool Poller::RunNext(gpr_timespec deadline) {
+  if (soon_.empty()) return RunEvent(deadline);
+  if (events_before_soon_-- > 0 && RunEvent(gpr_inf_past(GPR_CLOCK_MONOTONIC))) return true;
+  for (std::function<void()>& run : std::exchange(soon_, {})) {
+    --events_until_due_;
+    std::exchange(run, nullptr)();
+  }
+  return true;
+}
+
+bool Poller::RunEvent(gpr_timespec deadline) {
   void* tag = nullptr;
   bool ok = false;
   if (queue_.AsyncNext(&tag, &ok, deadline) != grpc::CompletionQueue::GOT_EVENT) return false;

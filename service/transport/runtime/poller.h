@@ -63,7 +63,9 @@ class Poller {
   Poller& operator=(const Poller&) = delete;
 
   grpc::CompletionQueue* queue() { return &queue_; }
-  // Runs `run` once, on this poller, when `wait` has passed.
+  bool IsCurrent() const;
+  // Runs `run` once, on this poller, when `wait` has passed. Without a wait, the poller itself
+  // needs no timer, and first runs the events that are ready. So their work can join that of `run`.
   void RunAfter(Duration wait, std::function<void()> run);
   // Runs `run` once, when no event is ready, or after a bounded wait if events keep coming. Only
   // on this poller.
@@ -73,11 +75,16 @@ class Poller {
   Poller() = default;
   [[noreturn]] void Run();
   // Runs the next event. Returns false if there is none by `deadline`.
+  bool RunEvent(gpr_timespec deadline);
+  // The same, but it runs `soon_` instead of waiting.
   bool RunNext(gpr_timespec deadline);
   // Runs the next event, or else the functions of RunWhenIdle.
   void Step();
 
   grpc::CompletionQueue queue_;
+  // The functions that this poller has given to its own RunAfter without a wait.
+  std::vector<std::function<void()>> soon_;
+  int events_before_soon_ = 0;
   std::vector<std::function<void()>> when_idle_;
   MonoTime idle_due_;
   int64_t events_until_due_ = 0;
