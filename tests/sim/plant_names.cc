@@ -129,6 +129,7 @@ constexpr NamedPlant kPlants[] = {
     {"LocalAttemptIsUnstamped", Plant::kLocalAttemptIsUnstamped},
     {"TxnRefusalHidesUnknown", Plant::kTxnRefusalHidesUnknown},
     {"SlotIsShared", Plant::kSlotIsShared},
+    {"ReaderJoinsSentQuestion", Plant::kReaderJoinsSentQuestion},
     {"RelayKeepsDuplicateMark", Plant::kRelayKeepsDuplicateMark},
     {"EvictedStampCountsAsNew", Plant::kEvictedStampCountsAsNew},
     {"RetryTakesNewPosition", Plant::kRetryTakesNewPosition},

@@ -151,6 +151,7 @@ constexpr KnownPlant kKnownPlants[] = {
     {"LocalAttemptIsUnstamped", kFirstKeySeed + 24},
     {"TxnRefusalHidesUnknown", kFirstKeySeed + 12},
     {"SlotIsShared", kFirstKeySeed + 6},
+    {"ReaderJoinsSentQuestion", kFirstKeySeed + 1},
     {"RelayKeepsDuplicateMark", kFirstKeySeed + 12},
     {"EvictedStampCountsAsNew", kFirstKeySeed + 98},
     {"RetryTakesNewPosition", kFirstKeySeed + 345},

@@ -15,6 +15,7 @@
 #include "service/frontend/routing/attempt_watch.h"
 #include "service/frontend/routing/fair_workers.h"
 #include "service/frontend/routing/producer_ids.h"
+#include "service/frontend/routing/shared_questions.h"
 #include "service/rpc/address_book.h"
 #include "service/rpc/dispatch/memory_budget.h"
 #include "service/rpc/leader_hints.h"
@@ -94,6 +95,8 @@ struct ClientParts {
   std::atomic<bool> shutting_down{false};
   // Set before `shutting_down`, for as long as unary calls may still finish.
   std::atomic<bool> in_grace{false};
+  // Shared with their timers, which may outlive the node.
+  const std::shared_ptr<SharedQuestions> questions = std::make_shared<SharedQuestions>();
   // Streams stay open while the node is idle, so they are looked at less often.
   AttemptWatch attempts{*this, std::chrono::milliseconds(40)};
   AttemptWatch streams{*this, std::chrono::milliseconds(200)};

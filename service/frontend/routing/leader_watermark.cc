@@ -4,14 +4,28 @@
 #include <chrono>
 #include <memory>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "quorum/v1/log.pb.h"
+#include "service/base/plant.h"
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/routed_call.h"
 
 namespace quorum::transport {
+
+struct SharedQuestion {
+  struct Reader {
+    CallOptions options;
+    WatermarkDone done;
+  };
+
+  std::string topic;
+  PartitionId partition;
+  std::vector<Reader> readers;
+};
 
 namespace {
 
@@ -91,14 +105,76 @@ class WatermarkQuestion : public RoutedCall {
   Offset watermark_;
 };
 
+// A question ends at the earliest deadline of its readers. So only readers with nearly the same
+// time share one, and no hasty caller makes a patient one fail.
+bool MayShare(const CallOptions& a, const CallOptions& b, MonoTime now) {
+  return std::chrono::abs(a.deadline - b.deadline) <= (a.deadline - now) / 8 &&
+         std::tie(a.forwarded, a.resolved, a.catalog_current) ==
+             std::tie(b.forwarded, b.resolved, b.catalog_current);
+}
+
+void CloseToReaders(SharedQuestions& questions, const SharedQuestion& question) {
+  MutexLock lock(&questions.mutex);
+  const auto [first, end] = questions.unsent.equal_range(question.partition);
+  questions.unsent.erase(
+      std::find_if(first, end, [&](const auto& entry) { return entry.second.get() == &question; }));
+}
+
+// A reader that has a later deadline than the question asks again.
+void AnswerReaders(ClientParts& parts, const SharedQuestion& question, MonoTime deadline,
+                   const grpc::Status& status, Offset watermark) {
+  for (const SharedQuestion::Reader& reader : question.readers) {
+    if (status.ok() || reader.options.cancelled() || parts.clock.Now() < deadline ||
+        parts.clock.Now() >= reader.options.deadline) {
+      reader.done(status, watermark);
+    } else {
+      AskLeaderWatermark(parts, reader.options, question.topic, question.partition, reader.done);
+    }
+  }
+}
+
+void Send(ClientParts& parts, const std::shared_ptr<SharedQuestions>& questions,
+          const std::shared_ptr<SharedQuestion>& question) {
+  if (!Planted(Plant::kReaderJoinsSentQuestion)) CloseToReaders(*questions, *question);
+  CallOptions options = question->readers.front().options;
+  for (const SharedQuestion::Reader& reader : question->readers) {
+    options.deadline = std::min(options.deadline, reader.options.deadline);
+  }
+  options.cancelled = [question] {
+    return std::all_of(question->readers.begin(), question->readers.end(),
+                       [](const auto& reader) { return reader.options.cancelled(); });
+  };
+  auto done = [&parts, questions, question, deadline = options.deadline](const grpc::Status& status,
+                                                                         Offset watermark) {
+    if (Planted(Plant::kReaderJoinsSentQuestion)) CloseToReaders(*questions, *question);
+    AnswerReaders(parts, *question, deadline, status, watermark);
+  };
+  if (options.cancelled()) return done(RoutedCall::Cancelled().ToGrpc(), Offset(0));
+  std::make_shared<WatermarkQuestion>(parts, std::move(options), question->topic,
+                                      question->partition, std::move(done))
+      ->Start();
+}
+
 }  // namespace
 
 void AskLeaderWatermark(ClientParts& parts, CallOptions options, std::string topic,
                         PartitionId partition, WatermarkDone done) {
+  if (options.cancelled()) return done(RoutedCall::Cancelled().ToGrpc(), Offset(0));
   options.may_forward = true;
-  std::make_shared<WatermarkQuestion>(parts, std::move(options), std::move(topic), partition,
-                                      std::move(done))
-      ->Start();
+  const std::shared_ptr<SharedQuestions> questions = parts.questions;
+  const MonoTime now = parts.clock.Now();
+  MutexLock lock(&questions->mutex);
+  for (auto [next, end] = questions->unsent.equal_range(partition); next != end; ++next) {
+    std::vector<SharedQuestion::Reader>& readers = next->second->readers;
+    if (MayShare(readers.front().options, options, now)) {
+      return readers.push_back({std::move(options), std::move(done)});
+    }
+  }
+  const auto question = Share(SharedQuestion{std::move(topic), partition, {}});
+  question->readers.push_back({std::move(options), std::move(done)});
+  questions->unsent.emplace(partition, question);
+  parts.scheduler.RunAfter(Duration::zero(),
+                           [&parts, questions, question] { Send(parts, questions, question); });
 }
 
 }  // namespace quorum::transport

@@ -1,5 +1,6 @@
 // The first step of a linearizable read: the leader proves that it leads, and names its high
-// watermark. Any replica that has reached this offset may then serve the read.
+// watermark. Any replica that has reached this offset may then serve the read. The question leaves
+// with the scheduler's next turn, and the readers that come until then share it.
 //
 // Thread: any. `done` runs exactly once, perhaps on the thread of a shard.
 
