@@ -5,6 +5,14 @@
 #include "service/rpc/call_error.h"
 
 namespace quorum::transport {
+namespace {
+
+// In an overload, a call is refused on arrival if the oldest one has waited for this part of its
+// timeout, and at its turn if it has waited for that part.
+constexpr int kArrivalWaitShare = 32;
+constexpr int kWaitShare = 8;
+
+}  // namespace
 
 void CallBacklog::Add(ServerCall& call, const CallHandler& handler, bool is_urgent) {
   if (waiting_.empty() && starts_left_ > 0) {
@@ -18,15 +26,23 @@ void CallBacklog::Add(ServerCall& call, const CallHandler& handler, bool is_urge
     AskForTurn();
     return handler(call);
   }
-  waiting_.push_back({&call, &handler, clock_.Now()});
-  if (waiting_.size() == 1) {
-    began_ = waiting_.front().since;
-    late_majority_ = 0;
-    wait_max_.reset();
-    AskForTurn();
-  } else if (waiting_.size() > calls_max_) {
-    TakeOldest(/*is_full=*/true);
+  const MonoTime now = clock_.Now();
+  if (waiting_.empty()) {
+    Begin(now);
+  } else if (IsSurplus(call.remaining(), now - waiting_.front().since, kArrivalWaitShare, now)) {
+    return Refuse(call, now);
   }
+  waiting_.push_back({&call, &handler, now});
+  if (waiting_.size() > calls_max_) TakeOldest(/*is_full=*/true);
+}
+
+// A backlog that refusals keep short runs empty now and then, although the overload goes on.
+void CallBacklog::Begin(MonoTime now) {
+  AskForTurn();
+  if (overload_timeout_.has_value() && now - refused_at_ < *overload_timeout_ / kWaitShare) return;
+  began_ = now;
+  late_majority_ = 0;
+  overload_timeout_.reset();
 }
 
 void CallBacklog::AskForTurn() {
@@ -46,31 +62,38 @@ void CallBacklog::StartAll() {
   while (!waiting_.empty()) TakeOldest(/*is_full=*/false);
 }
 
-bool CallBacklog::IsSurplus(const Waiting& waiting) {
-  const Duration left = waiting.call->remaining();
-  if (left == Duration::max()) {
-    late_majority_ = std::max(late_majority_ - 1, 0);
-    return false;
-  }
-  const Duration waited = clock_.Now() - waiting.since;
-  const Duration timeout = waited + left;
+void CallBacklog::NoteWait(Duration timeout, Duration waited, MonoTime now) {
   late_majority_ = waited > timeout / 4 * 3 ? late_majority_ + 1 : std::max(late_majority_ - 1, 0);
-  if (waiting.since - began_ <= left) return false;
-  if (!wait_max_.has_value() && late_majority_ >= kCallsPerTurn) wait_max_ = timeout / 8;
-  // Calls with shorter timeouts than most have the same chance, because renewals are among them.
-  return wait_max_.has_value() && waited > std::max(*wait_max_, timeout / 8);
+  if (!overload_timeout_.has_value() && late_majority_ >= kCallsPerTurn && now - began_ > timeout) {
+    overload_timeout_ = timeout;
+  }
+}
+
+// Calls with shorter timeouts than most have the same chance, because renewals are among them.
+bool CallBacklog::IsSurplus(Duration timeout, Duration wait, int share, MonoTime now) const {
+  return overload_timeout_.has_value() && now - began_ > timeout &&
+         wait > std::max(*overload_timeout_, timeout) / share;
+}
+
+void CallBacklog::Refuse(ServerCall& call, MonoTime now) {
+  static const auto* const overloaded = new FrequentRefusal(
+      ThrottleCause::kCallBacklog, "more calls arrive at this node than it can serve in time");
+  refused_at_ = now;
+  call.Finish(overloaded->Refuse());
 }
 
 void CallBacklog::TakeOldest(bool is_full) {
-  static const auto* const overloaded = new FrequentRefusal(
-      ThrottleCause::kCallBacklog, "more calls arrive at this node than it can serve in time");
   const Waiting oldest = waiting_.front();
   waiting_.pop_front();
-  const bool is_surplus = IsSurplus(oldest);
+  const MonoTime now = clock_.Now();
+  const Duration waited = now - oldest.since;
+  const Duration left = oldest.call->remaining();
+  const Duration timeout = left == Duration::max() ? left : waited + left;
+  NoteWait(timeout, waited, now);
   if (oldest.call->IsCancelled()) return oldest.call->Close(nullptr, grpc::Status::CANCELLED);
-  if (is_surplus) {
+  if (IsSurplus(timeout, waited, kWaitShare, now)) {
     --refusals_left_;
-    return oldest.call->Finish(overloaded->Refuse());
+    return Refuse(*oldest.call, now);
   }
   if (!is_full) --starts_left_;
   (*oldest.handler)(*oldest.call);

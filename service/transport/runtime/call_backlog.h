@@ -13,10 +13,11 @@
 //      So a burst that the node can serve in time loses no call, and one without a deadline is
 //      never refused.
 //   3. After that time, refusals begin when most calls have waited for three quarters of their
-//      timeout. A call without a deadline counts as timely. Until the backlog is empty, refusals
-//      then bring the waits to an eighth of the timeout, because a standing queue serves no more
-//      calls, and leaves them less time at the leader.
-//   4. A full backlog refuses nothing for being full, but starts its oldest call.
+//      timeout. A call without a deadline counts as timely. They end once the backlog is empty,
+//      and has refused nothing for an eighth of that timeout.
+//   4. Meanwhile the surplus is refused on arrival, which costs less than half as much as after a
+//      wait, and the backlog stays short. A call with four times that timeout is still not refused.
+//   5. A full backlog refuses nothing for being full, but starts its oldest call.
 //
 // Thread: one poller.
 
@@ -65,8 +66,12 @@ class CallBacklog {
   };
 
   void AskForTurn();
-  // Applies guarantees 2 and 3.
-  bool IsSurplus(const Waiting& waiting);
+  // Called when a call joins an empty backlog.
+  void Begin(MonoTime now);
+  // These two apply guarantees 2 to 4. A call without a deadline has the longest timeout.
+  void NoteWait(Duration timeout, Duration waited, MonoTime now);
+  bool IsSurplus(Duration timeout, Duration wait, int share, MonoTime now) const;
+  void Refuse(ServerCall& call, MonoTime now);
   // Starts or ends the oldest call. If `is_full`, it cannot keep its place.
   void TakeOldest(bool is_full);
 
@@ -75,12 +80,13 @@ class CallBacklog {
   const std::function<void()> ask_for_turn_;
   bool awaits_turn_ = false;
   std::deque<Waiting> waiting_;
-  // Since when `waiting_` has not been empty. A turn is asked for as long as it is not.
+  // Since when calls have waited, or been refused. A turn is asked for as long as any waits.
   MonoTime began_;
+  MonoTime refused_at_;
   // By how many the recent calls that were close to their deadline outnumber the others.
   int late_majority_ = 0;
-  // Present while the surplus is refused.
-  std::optional<Duration> wait_max_;
+  // Present while the surplus is refused: the timeout of the calls that were late.
+  std::optional<Duration> overload_timeout_;
   int starts_left_ = kCallsPerTurn;
   int refusals_left_ = 0;
   // The urgent calls that have started at once since the last turn.

@@ -60,6 +60,7 @@ class BacklogTest : public testing::Test, public Clock {
     std::string connection;
     Duration in_socket{};
     std::optional<grpc::Status> end;
+    bool ended_on_arrival = false;
 
    private:
     const Clock& clock_;
@@ -82,14 +83,43 @@ class BacklogTest : public testing::Test, public Clock {
         Call& call = calls_.emplace_back(*this, timeout.has_value() ? now_ + *timeout : kNever);
         call.in_socket = now_ - due;
         backlog.Add(call, handler_, /*is_urgent=*/false);
+        call.ended_on_arrival = call.end.has_value();
         const size_t open = calls_.size() - FirstOpen();
         open_max_ = std::max(open_max_, open);
       }
-      const size_t ended = FirstOpen();
+      const size_t first = FirstOpen();
       if (std::exchange(has_turn, false)) backlog.Turn();
-      turn_max_ = std::max(turn_max_, FirstOpen() - ended);
+      size_t ended = 0;
+      for (size_t i = first; i < FirstOpen(); ++i) ended += !calls_[i].ended_on_arrival;
+      turn_max_ = std::max(turn_max_, ended);
     }
     EXPECT_EQ(FirstOpen(), calls_.size());
+  }
+
+  // Calls with a timeout of 2 s arrive at twice the rate of the handler, until refusals have begun.
+  void Overload(CallBacklog* backlog) {
+    for (const MonoTime end = now_ + seconds(8); now_ < end; backlog->Turn()) {
+      for (int i = 0; i < 2 * CallBacklog::kCallsPerTurn; ++i) Add(backlog, seconds(2));
+    }
+    ASSERT_GT(RefusalsFrom(0), 0u);
+  }
+
+  Call& Add(CallBacklog* backlog, Duration timeout) {
+    Call& call = calls_.emplace_back(*this, now_ + timeout);
+    backlog->Add(call, handler_, /*is_urgent=*/false);
+    return call;
+  }
+
+  void Drain(CallBacklog* backlog) {
+    while (FirstOpen() < calls_.size()) backlog->Turn();
+  }
+
+  size_t RefusalsFrom(size_t first) const {
+    size_t refusals = 0;
+    for (size_t i = first; i < calls_.size(); ++i) {
+      refusals += calls_[i].end.has_value() && !calls_[i].end->ok();
+    }
+    return refusals;
   }
 
   size_t FirstOpen() {
@@ -123,6 +153,54 @@ TEST_F(BacklogTest, AnOverloadKeepsTheRateOfTimelyAnswers) {
       EXPECT_GE(timely_, capacity * 9 / 10) << percent << " %";
     }
   }
+}
+
+TEST_F(BacklogTest, ALastingSurplusIsRefusedOnArrival) {
+  Offer(60'000, kCallCost * 2 / 3, seconds(2), kAmple);
+  const size_t first = calls_.size() / 2;
+  EXPECT_GT(RefusalsFrom(first), 9'000u);
+  for (size_t i = first; i < calls_.size(); ++i) {
+    ASSERT_TRUE(calls_[i].end->ok() || calls_[i].ended_on_arrival) << i;
+  }
+}
+
+TEST_F(BacklogTest, APatientCallIsServedBesideAnOverloadOfHastyOnes) {
+  CallBacklog backlog(*this, kAmple, [] {});
+  Overload(&backlog);
+  std::vector<const Call*> patient;
+  for (const MonoTime end = now_ + seconds(30); now_ < end; backlog.Turn()) {
+    for (int i = 0; i < 2 * CallBacklog::kCallsPerTurn; ++i) Add(&backlog, seconds(2));
+    patient.push_back(&Add(&backlog, seconds(10)));
+  }
+  Drain(&backlog);
+  for (const Call* call : patient) ASSERT_TRUE(call->end->ok());
+}
+
+TEST_F(BacklogTest, ABurstAfterAnOverloadLosesNoCall) {
+  CallBacklog backlog(*this, kAmple, [] {});
+  Overload(&backlog);
+  Drain(&backlog);
+  now_ += milliseconds(250);
+  const size_t first = calls_.size();
+  for (; calls_.size() < first + 2'600; backlog.Turn()) {
+    for (int i = 0; i < 2 * CallBacklog::kCallsPerTurn; ++i) Add(&backlog, seconds(2));
+  }
+  Drain(&backlog);
+  EXPECT_EQ(RefusalsFrom(first), 0u);
+}
+
+TEST_F(BacklogTest, TheStopsOfACpuLimitCauseNoRefusal) {
+  CallBacklog backlog(*this, kAmple, [] {});
+  for (int period = 0; period < 1'000; ++period) {
+    // The node is stopped while calls wait.
+    for (int i = 0; i < 40; ++i) Add(&backlog, milliseconds(500));
+    now_ += milliseconds(75);
+    backlog.Turn();
+    for (int i = 0; i < 10; ++i) Add(&backlog, milliseconds(500));
+    backlog.Turn();
+  }
+  Drain(&backlog);
+  EXPECT_EQ(RefusalsFrom(0), 0u);
 }
 
 TEST_F(BacklogTest, AFullBacklogStaysBoundedAndRefusesNothing) {
