@@ -14,4 +14,10 @@ grpc::ByteBuffer Serialized(const google::protobuf::MessageLite& message) {
   return grpc::ByteBuffer(&slice, 1);
 }
 
+grpc::Slice Flattened(const grpc::ByteBuffer& buffer) {
+  grpc::Slice flat;
+  CHECK(buffer.TrySingleSlice(&flat).ok() || buffer.DumpToSingleSlice(&flat).ok());
+  return flat;
+}
+
 }  // namespace quorum::transport

@@ -15,6 +15,9 @@ namespace quorum::transport {
 // Returns the bytes of `message`.
 grpc::ByteBuffer Serialized(const google::protobuf::MessageLite& message);
 
+// Returns the bytes of a valid, uncompressed buffer in one piece.
+grpc::Slice Flattened(const grpc::ByteBuffer& buffer);
+
 // The C structure of a buffer, which is null if the buffer is not valid. ByteBuffer has no getter
 // for it, but it is its only member.
 inline grpc_byte_buffer*& CoreOf(grpc::ByteBuffer& buffer) {

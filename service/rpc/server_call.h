@@ -30,6 +30,7 @@
 namespace quorum::transport {
 
 class Caller;
+class CallHost;
 class Reactor;
 
 enum class Port {
@@ -74,6 +75,8 @@ class ServerCall {
   virtual bool IsInterrupted() const { return false; }
   // The server has begun to shut down.
   virtual bool IsStopping() const = 0;
+  // The server, for a stream that carries further calls. Null if it is no gRPC server.
+  virtual CallHost* host() const { return nullptr; }
 
   // `key` must be a constant.
   virtual void AddTrailer(const char* key, const std::string& value) = 0;

@@ -190,6 +190,8 @@ constexpr Method kMethods[] = {
      Needs(Right::kNode).Exempting("name topics.topic topics.topic_id"), kLists, Repeat::kNever},
     {"/quorum.v1.NodeService/DescribeVoterMargin", Needs(Right::kNode), kPlain, Repeat::kAlways},
     {"/quorum.v1.NodeService/ReportPlans", kPlanReport, kPlain, Repeat::kAlways},
+    // Each call on the stream is checked by its own row.
+    {"/quorum.v1.NodeService/Forward", Needs(Right::kNode), kPlain, Repeat::kNever},
 
     {"/grpc.health.v1.Health/Check", kHealth, kName, Repeat::kAlways},
     {"/grpc.health.v1.Health/Watch", kHealth, kName, Repeat::kAlways},

@@ -116,7 +116,8 @@ void AddCounts(const transport::Authorizer& authorizer, CredentialStats* stats) 
 }  // namespace
 
 Front::Front(const ServeConfig& config, const Parts& parts)
-    : peers_(parts.channels, &parts.founding),
+    : peers_(parts.channels, &parts.founding,
+             [&catalog = parts.catalog] { return catalog.FormatLevel(); }),
       large_probes_(parts.clock, parts.channels.addresses()),
       client_parts_{ReceiverOf(parts),
                     parts.shards,
@@ -171,10 +172,10 @@ Front::Front(const ServeConfig& config, const Parts& parts)
 }
 
 std::vector<transport::Service*> Front::Services() {
-  return {&voter_service_, &observer_service_,  &node_service_,   &binding_service_,
-          &log_service_,   &key_service_,       &commit_service_, &history_service_,
-          &turn_service_,  &lead_service_,      &admin_service_,  &health_service_,
-          &reflection_v1_, &reflection_v1alpha_};
+  return {&voter_service_,   &observer_service_, &node_service_,      &binding_service_,
+          &log_service_,     &key_service_,      &commit_service_,    &history_service_,
+          &turn_service_,    &lead_service_,     &admin_service_,     &health_service_,
+          &forward_service_, &reflection_v1_,    &reflection_v1alpha_};
 }
 
 std::optional<FatalError> Front::Listen(const transport::GrpcServerOptions& options,

@@ -39,6 +39,7 @@
 #include "service/transport/listener/grpc_server.h"
 #include "service/transport/listener/health_service.h"
 #include "service/transport/listener/reflection_service.h"
+#include "service/transport/peers/forward_service.h"
 #include "service/transport/peers/margin_report.h"
 #include "service/transport/peers/node_service.h"
 #include "service/transport/peers/observer_service.h"
@@ -108,6 +109,7 @@ class Front {
   transport::VoterService voter_service_;
   transport::ObserverService observer_service_;
   transport::NodeService node_service_;
+  transport::ForwardService forward_service_;
   transport::BindingService binding_service_;
   transport::LogService log_service_;
   transport::KeyService key_service_;

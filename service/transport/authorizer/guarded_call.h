@@ -75,6 +75,7 @@ class GuardedCall final : public ServerCall, private Reactor {
   bool IsCancelled() const override;
   bool IsInterrupted() const override;
   bool IsStopping() const override { return call_.IsStopping(); }
+  CallHost* host() const override { return call_.host(); }
   void AddTrailer(const char* key, const std::string& value) override;
   void Keep(std::shared_ptr<void> object) override { call_.Keep(std::move(object)); }
   void Bind(Reactor* reactor) override { handler_ = reactor; }

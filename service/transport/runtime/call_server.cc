@@ -45,18 +45,23 @@ class CallServer::PollerCalls final : public CoreCall::Host {
   void OnArrived(CoreCall* call, absl::string_view path) override {
     AwaitCall();
     calls_.insert(call);
-    call->timer().Begin(server_.options_.meter, path);
     const Options& options = server_.options_;
     if (options.port != Port::kShared) call->ReadOrigin(options.port, options.peer_names);
-    const auto handler = server_.options_.handlers.find(path);
-    if (handler == server_.options_.handlers.end()) {
-      return call->Finish(grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""));
+    Serve(*call, path, &call->timer());
+    if (stopping_) call->Stop();
+  }
+
+  void Serve(ServerCall& call, absl::string_view path, CallMeter::Timer* timer) override {
+    const Options& options = server_.options_;
+    timer->Begin(options.meter, path);
+    const auto handler = options.handlers.find(path);
+    if (handler == options.handlers.end()) {
+      return call.Finish(grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""));
     }
     if (options.may_wait.contains(path) && !stopping_) {
-      return backlog_.Add(*call, handler->second, options.urgent.contains(path));
+      return backlog_.Add(call, handler->second, options.urgent.contains(path));
     }
-    handler->second(*call);
-    if (stopping_) call->Stop();
+    handler->second(call);
   }
 
   void OnStatus(const grpc::Status& status) override {

@@ -19,6 +19,7 @@
 
 #include "service/base/tls/peer_names.h"
 #include "service/rpc/server_call.h"
+#include "service/transport/runtime/call_host.h"
 #include "service/transport/runtime/call_meter.h"
 #include "service/transport/runtime/poller.h"
 
@@ -26,14 +27,11 @@ namespace quorum::transport {
 
 class CoreCall final : public ServerCall {
  public:
-  // The server's side. OnStatus runs on any thread, and the others on the call's poller (its
-  // completion-queue thread).
-  class Host {
+  // The server's side. Both functions run on the call's poller (its completion-queue thread).
+  class Host : public CallHost {
    public:
-    virtual ~Host() = default;
     // Must ensure that the call is finished.
     virtual void OnArrived(CoreCall* call, absl::string_view path) = 0;
-    virtual void OnStatus(const grpc::Status& status) = 0;
     // The call has been destroyed, or the server has shut down before one came.
     virtual void OnGone(const CoreCall* call) = 0;
   };
@@ -55,6 +53,7 @@ class CoreCall final : public ServerCall {
   std::string RemoteAddress() const override;
   bool IsCancelled() const override { return cancelled_; }
   bool IsStopping() const override { return stopping_; }
+  CallHost* host() const override { return &host_; }
   void AddTrailer(const char* key, const std::string& value) override;
   void Keep(std::shared_ptr<void> object) override { kept_.push_back(std::move(object)); }
   void Bind(Reactor* reactor) override { reactor_ = reactor; }

@@ -5,8 +5,10 @@
 #include <utility>
 #include <vector>
 
+#include "service/base/format_level.h"
 #include "service/base/system_clock.h"
 #include "service/rpc/call_error.h"
+#include "service/transport/runtime/forward_methods.h"
 #include "service/transport/runtime/grpc_stream.h"
 #include "service/transport/runtime/principal_header.h"
 #include "service/transport/runtime/unary_client.h"
@@ -43,6 +45,11 @@ class GrpcPeers::Channel final : public PeerChannel {
 
   void Call(const std::string& path, absl::string_view principal, const grpc::ByteBuffer& request,
             Duration timeout, std::function<void(PeerAnswer)> done) override {
+    if (ForwardSender::Carries(path, request) && peers_.format_level_() >= kFormatLevelForward) {
+      return route_->small_forwards.Call(
+          [this](Poller& poller) { return StreamOn(poller, kForwardPath, /*principal=*/""); }, path,
+          principal, request, timeout, std::move(done));
+    }
     const MonoTime began = SystemClock().Now();
     const std::optional<size_t> before = route_->forwards.Enter(timeout, began);
     if (!before.has_value()) return done({NoStreamInTime()});
@@ -60,13 +67,18 @@ class GrpcPeers::Channel final : public PeerChannel {
 
   std::shared_ptr<PeerStream> NewStream(const std::string& path,
                                         absl::string_view principal) override {
-    auto stream = std::make_shared<GrpcStream>(peers_.calls_, route_->channel, path);
+    return StreamOn(Poller::Near(), path, principal);
+  }
+
+ private:
+  std::shared_ptr<PeerStream> StreamOn(Poller& poller, const std::string& path,
+                                       absl::string_view principal) {
+    auto stream = std::make_shared<GrpcStream>(peers_.calls_, route_->channel, path, poller);
     stream->context().AddMetadata(kFoundingHeader, FoundingTextOf(peers_.founding_));
     AddPrincipalHeader(principal, &stream->context());
     return stream;
   }
 
- private:
   GrpcPeers& peers_;
   const std::shared_ptr<PeerRoute> route_;
 };

@@ -4,7 +4,10 @@
 
 #pragma once
 
+#include <cstdint>
+#include <functional>
 #include <memory>
+#include <utility>
 
 #include "service/rpc/founding.h"
 #include "service/rpc/peer_calls.h"
@@ -16,9 +19,10 @@ namespace quorum::transport {
 class GrpcPeers final : public Peers {
  public:
   // Both must outlive this object. `founding` is the cluster's bootstrap state. If it is null,
-  // calls carry no bootstrap voters.
-  explicit GrpcPeers(PeerChannels& channels, const Founding* founding = nullptr)
-      : channels_(channels), founding_(founding) {}
+  // calls carry no bootstrap voters. `format_level` returns the cluster's committed level.
+  GrpcPeers(PeerChannels& channels, const Founding* founding,
+            std::function<uint32_t()> format_level)
+      : channels_(channels), founding_(founding), format_level_(std::move(format_level)) {}
 
   std::shared_ptr<PeerChannel> Find(NodeId node, ChannelUse use) override;
   std::shared_ptr<void> Hold() override;
@@ -31,6 +35,7 @@ class GrpcPeers final : public Peers {
 
   PeerChannels& channels_;
   const Founding* const founding_;
+  const std::function<uint32_t()> format_level_;
   OutstandingCalls calls_;
 };
 

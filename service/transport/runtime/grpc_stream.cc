@@ -18,7 +18,7 @@ bool GrpcStream::Start(Hooks hooks) {
     return false;
   }
   hooks_ = std::move(hooks);
-  stream_ = grpc::GenericStub(channel_).PrepareCall(&context_, path_, Poller::Near().queue());
+  stream_ = grpc::GenericStub(channel_).PrepareCall(&context_, path_, poller_.queue());
   stream_->StartCall(begun_.tag());
   stream_->ReadInitialMetadata(begun_.tag());
   if (ending_) AskForStatus();

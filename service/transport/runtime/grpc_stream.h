@@ -23,9 +23,10 @@ namespace quorum::transport {
 
 class GrpcStream final : public PeerStream, public std::enable_shared_from_this<GrpcStream> {
  public:
-  // `calls` must outlive Start, and counts the stream from then on.
-  GrpcStream(OutstandingCalls& calls, std::shared_ptr<grpc::Channel> channel, std::string path)
-      : calls_(calls), channel_(std::move(channel)), path_(std::move(path)) {}
+  // `calls` must outlive Start, and counts the stream from then on. The hooks run on `poller`.
+  GrpcStream(OutstandingCalls& calls, std::shared_ptr<grpc::Channel> channel, std::string path,
+             Poller& poller = Poller::Near())
+      : calls_(calls), channel_(std::move(channel)), path_(std::move(path)), poller_(poller) {}
 
   // For headers before Start, and for the address of the peer.
   grpc::ClientContext& context() { return context_; }
@@ -54,6 +55,7 @@ class GrpcStream final : public PeerStream, public std::enable_shared_from_this<
   OutstandingCalls& calls_;
   const std::shared_ptr<grpc::Channel> channel_;
   const std::string path_;
+  Poller& poller_;
   grpc::ClientContext context_;
   // Allocated in memory that `context_` owns. Null before Start.
   std::unique_ptr<grpc::GenericClientAsyncReaderWriter> stream_;

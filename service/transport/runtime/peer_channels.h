@@ -43,6 +43,7 @@
 #include "service/rpc/peer_calls.h"
 #include "service/rpc/peer_liveness.h"
 #include "service/rpc/wire_limits.h"
+#include "service/transport/runtime/forward_sender.h"
 #include "service/transport/runtime/stream_pool.h"
 #include "service/transport/runtime/stream_queue.h"
 
@@ -57,6 +58,7 @@ struct PeerRoute {
   const std::shared_ptr<grpc::Channel> channel;
   StreamPool fetches{channel, "/quorum.v1.ObserverService/Fetch"};
   StreamQueue forwards{kStreamsPerConnection};
+  ForwardSender small_forwards;
   // The number of calls in a row that did not reach the node.
   std::atomic<uint64_t> failures{0};
 };

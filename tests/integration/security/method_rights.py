@@ -93,5 +93,5 @@ CALLS: list[tuple[str, dict[str, Any], set[str]]] = [
     *((name, {}, set()) for name in (
         "Vote", "BeginQuorumEpoch", "EndQuorumEpoch", "UpdateVoter", "Fetch", "FetchStream",
         "FetchSnapshot", "DiscoverBrokers", "RegisterBroker", "DescribeVoterMargin",
-        "ExchangeBindings", "ReportPlans")),
+        "ExchangeBindings", "ReportPlans", "Forward")),
 ]

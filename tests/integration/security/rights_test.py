@@ -34,6 +34,7 @@ from gate_support import (
     open_stream,
     ports_of,
     record,
+    status_pb2,
 )
 from local_cluster import wait_until
 from method_rights import CALLS, CLUSTER_ROLES, HOLDERS, PLACE, PUTS, TOPIC_ROLES
@@ -154,6 +155,25 @@ class RightsTest(unittest.TestCase):
         for name in (*HOLDERS, "nobody", "anonymous"):
             principal = name if name == "anonymous" else f"jwt:{name}"
             self.check_all_calls(name, channel, [("quorum-principal", principal)])
+
+    def test_each_call_on_a_stream_of_forward_has_its_own_principal(self) -> None:
+        def carried(principal: str, sender: int) -> dict[str, Any]:
+            request = METHODS["AppendBatch"][1](**batch("orders"), forwarded_by=sender)
+            return {"method": "METHOD_APPEND_BATCH", "principal": principal, "timeout_us": 10**9,
+                    "request": request.SerializeToString()}
+
+        cases = [("jwt:write", self.away, "OK"), ("jwt:read", self.away, "ACCESS_DENIED"),
+                 ("", self.away, "OK"), ("jwt:write", self.home, "ACCESS_DENIED"),
+                 ("no principal", self.away, "UNAUTHENTICATED")]
+        calls = [{"id": id_, **carried(*case[:2])} for id_, case in enumerate(cases)]
+        with self.cluster.peer_channel(self.home, self.cluster.tls_dirs[self.away]) as channel:
+            stream = open_stream(channel, "Forward", [{"calls": calls}],
+                                 [("quorum-principal", "node")])
+            answers = {answer.id: answer for message in stream for answer in message.answers}
+        for id_, (principal, _, reason) in enumerate(cases):
+            response = METHODS["AppendBatch"][2].FromString(answers[id_].response)
+            outcome = Outcome(status_pb2.Status.FromString(answers[id_].details))
+            self.assertEqual(next(entry_errors(response), outcome).reason, reason, principal)
 
     def test_a_node_may_call_everything(self) -> None:
         """Case 9."""

@@ -29,8 +29,8 @@ ClientNode::ClientNode(int32_t node, const ClientLimits& limits)
     view.endpoints = {{"", absl::StrCat("host-", other, ":7101")}};
     catalog.nodes.push_back(view);
   }
-  auto server =
-      GrpcServer::Start({"127.0.0.1:0"}, {&log_service_, &admin_service_, &binding_service_});
+  auto server = GrpcServer::Start(
+      {"127.0.0.1:0"}, {&log_service_, &admin_service_, &binding_service_, &forward_service_});
   CHECK(server.ok()) << server.status();
   server_ = *std::move(server);
   channel_ = grpc::CreateChannel(Address(), grpc::InsecureChannelCredentials());

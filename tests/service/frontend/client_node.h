@@ -22,6 +22,7 @@
 #include "service/rpc/address_book.h"
 #include "service/rpc/leader_hints.h"
 #include "service/transport/listener/grpc_server.h"
+#include "service/transport/peers/forward_service.h"
 #include "service/transport/runtime/grpc_peers.h"
 #include "service/transport/runtime/peer_channels.h"
 #include "service/transport/runtime/poller_scheduler.h"
@@ -69,7 +70,7 @@ class ClientNode {
   AddressBook addresses;
   PeerChannels channels{addresses};
   Founding founding;
-  GrpcPeers peers{channels, &founding};
+  GrpcPeers peers{channels, &founding, [this] { return catalog.FormatLevel(); }};
   GrpcClock clock;
   ClientParts parts;
 
@@ -77,6 +78,7 @@ class ClientNode {
   LogService log_service_{parts};
   AdminService admin_service_{parts};
   BindingService binding_service_{parts};
+  ForwardService forward_service_;
   std::unique_ptr<GrpcServer> server_;
   std::shared_ptr<grpc::Channel> channel_;
   std::unique_ptr<v1::LogService::Stub> log_stub_;

@@ -73,8 +73,9 @@ ClusterNode::ClusterNode(int32_t node, const std::vector<int32_t>& voters,
   observer_service_ = std::make_unique<ObserverService>(
       parts_.self, config.incarnation,
       ObserverService::Parts{*this, catalog_, controller_, hints_, clock_, addresses_});
-  auto server = GrpcServer::Start(
-      {"127.0.0.1:0"}, {&voter_service_, observer_service_.get(), &log_service_, &admin_service_});
+  auto server =
+      GrpcServer::Start({"127.0.0.1:0"}, {&voter_service_, observer_service_.get(), &log_service_,
+                                          &admin_service_, &forward_service_});
   CHECK(server.ok()) << server.status();
   server_ = *std::move(server);
   address_ = absl::StrCat("127.0.0.1:", server_->port());

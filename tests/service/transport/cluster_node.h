@@ -15,9 +15,11 @@
 
 #include "quorum/v1/admin.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
+#include "service/base/format_level.h"
 #include "service/shard/shard.h"
 #include "service/shard/shared/peer_windows.h"
 #include "service/transport/listener/grpc_server.h"
+#include "service/transport/peers/forward_service.h"
 #include "service/transport/peers/grpc_peer_transport.h"
 #include "service/transport/peers/observer_service.h"
 #include "service/transport/peers/voter_service.h"
@@ -74,7 +76,7 @@ class ClusterNode : public shard::ShardDirectory {
   AddressBook addresses_;
   PeerChannels channels_{addresses_};
   GrpcPeerTransport transport_{channels_};
-  GrpcPeers peers_{channels_};
+  GrpcPeers peers_{channels_, nullptr, [] { return kFormatLevelMax; }};
   GrpcClock clock_;
   storage::MemoryDisk disk_{&clock_};
   PeerPulse pulse_;
@@ -85,6 +87,7 @@ class ClusterNode : public shard::ShardDirectory {
   std::unique_ptr<ObserverService> observer_service_;
   LogService log_service_{parts_};
   AdminService admin_service_{parts_};
+  ForwardService forward_service_;
   std::unique_ptr<GrpcServer> server_;
   std::string address_;
   std::unique_ptr<v1::LogService::Stub> log_;
