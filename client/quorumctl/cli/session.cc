@@ -103,7 +103,7 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look,
     case v1::ERROR_REASON_RESTORING:
       return "wait for quorumctl restore, or run it again if it was interrupted";
     case v1::ERROR_REASON_FORMAT_LEVEL_TOO_LOW:
-      return "upgrade quorumd on all nodes; see their versions: quorumctl cluster describe";
+      return "upgrade quorumd on all nodes, and then run: quorumctl cluster upgrade";
     case v1::ERROR_REASON_WRONG_CLEANUP_POLICY:
       return "see the topic's cleanup.policy with quorumctl topic describe TOPIC";
     case v1::ERROR_REASON_CONDITION_FAILED:

@@ -39,8 +39,9 @@ type CommitServiceClient interface {
 	// outcome unknown, because its `outcome` describes only the last attempt. Stop at COMMIT_UNKNOWN
 	// with `final` = "true". A TTL counts from the sending of the first attempt.
 	//
-	// A proxy that lacks the method answers UNIMPLEMENTED. Send a plain Txn instead only if every
-	// attempt was refused. So no retry policy of gRPC may cover this method.
+	// A caller whose ACL entries let it write only a prefix gets UNIMPLEMENTED, and so does one whose
+	// proxy lacks the method. Send a plain Txn instead only if every attempt was refused. So no retry
+	// policy of gRPC may cover this method.
 	Commit(ctx context.Context, in *CommitRequest, opts ...grpc.CallOption) (*CommitResponse, error)
 }
 
@@ -77,8 +78,9 @@ type CommitServiceServer interface {
 	// outcome unknown, because its `outcome` describes only the last attempt. Stop at COMMIT_UNKNOWN
 	// with `final` = "true". A TTL counts from the sending of the first attempt.
 	//
-	// A proxy that lacks the method answers UNIMPLEMENTED. Send a plain Txn instead only if every
-	// attempt was refused. So no retry policy of gRPC may cover this method.
+	// A caller whose ACL entries let it write only a prefix gets UNIMPLEMENTED, and so does one whose
+	// proxy lacks the method. Send a plain Txn instead only if every attempt was refused. So no retry
+	// policy of gRPC may cover this method.
 	Commit(context.Context, *CommitRequest) (*CommitResponse, error)
 	mustEmbedUnimplementedCommitServiceServer()
 }

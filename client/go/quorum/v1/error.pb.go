@@ -323,8 +323,8 @@ const (
 	// FAILED_PRECONDITION: a restore has created the partition, and its records have not arrived
 	// yet. Wait for the restore, or run it again if it was interrupted.
 	ErrorReason_ERROR_REASON_RESTORING ErrorReason = 30
-	// FAILED_PRECONDITION: a node runs a version that lacks the format level which the change needs.
-	// Update the nodes that the message names, and retry.
+	// FAILED_PRECONDITION: the cluster lacks the format level which the change needs. Update the nodes
+	// that the message names, or run `quorumctl cluster upgrade` if it says so, and retry.
 	ErrorReason_ERROR_REASON_FORMAT_LEVEL_TOO_LOW ErrorReason = 31
 	// FAILED_PRECONDITION: the topic's `cleanup.policy` does not allow the call, or the partition
 	// awaits no restore. Check DescribeTopic.

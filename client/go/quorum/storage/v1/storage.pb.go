@@ -1698,7 +1698,8 @@ type CatalogRecord_FoundTopic struct {
 }
 
 type CatalogRecord_Grant struct {
-	// Key `grant/ROLE/TOPIC/PRINCIPAL`. Only from format level 2 on, like the next four.
+	// Key `grant/ROLE/TOPIC/PRINCIPAL`. Only from format level 2 on, like the next four. From level
+	// 8 on, TOPIC may have a prefix, and the key then has `%25` for its `%`, and `%2F` for its `/`.
 	Grant *GrantRecord `protobuf:"bytes,21,opt,name=grant,proto3,oneof"`
 }
 
