@@ -314,6 +314,14 @@ enum class Plant {
   kTenantCounterIgnoresDeletes,
   // A retry's committed_offset counts although the client took it from another partition.
   kForeignCommittedOffsetCounts,
+  // The conditions of a tenant need `read` on the written keys, instead of on their own.
+  kConditionKeyIsUnchecked,
+  // A prefix in bytes needs no ACL entry.
+  kBinaryPrefixIsUnchecked,
+  // A tenant counts as a writer of the whole topic, so its stamp is accepted.
+  kTenantsStampIsAccepted,
+  // A watch goes on while its caller may read any prefix.
+  kWatchOutlivesItsPrefix,
   // A node compresses and compacts although older programs may still have to read its log.
   kLevelHoldsNothingBack,
   // A leader compresses the batches of a compacted topic.

@@ -9,6 +9,7 @@
 #include "quorum/v1/admin.pb.h"
 #include "service/access/bucket.h"
 #include "service/access/entries.h"
+#include "service/base/plant.h"
 #include "service/transport/authorizer/denial.h"
 
 namespace quorum::transport {
@@ -299,6 +300,7 @@ std::optional<CallError> CallAuthorizer::JudgeNeed(const google::protobuf::Messa
   if (has_topic && !is_kept) return std::nullopt;
   const auto check = [&]() ABSL_NO_THREAD_SAFETY_ANALYSIS {
     std::optional<CallError> error = CheckNeed(need);
+    if (need.key.has_value() && Planted(Plant::kWatchOutlivesItsPrefix)) return error;
     if (!error.has_value() && is_kept) kept_needs_.push_back(need);
     return error;
   };
@@ -348,7 +350,7 @@ bool CallAuthorizer::CanSee(absl::string_view topic) const {
 // The credential decides, because any client can set `forwarded_by`.
 bool CallAuthorizer::IsConfined() const {
   MutexLock lock(&mutex_);
-  return is_confined_ && is_entry_node() && !MayWaive();
+  return is_confined_ && is_entry_node() && !MayWaive() && !Planted(Plant::kTenantsStampIsAccepted);
 }
 
 void CallAuthorizer::Describe(v1::DescribeCallerResponse* response) const {

@@ -10,6 +10,7 @@
 #include "quorum/v1/error.pb.h"
 #include "service/base/check.h"
 #include "service/base/log/control_record.h"
+#include "service/base/plant.h"
 
 namespace quorum::transport {
 namespace {
@@ -168,6 +169,10 @@ std::vector<int32_t> MethodRules::SendersOf(const Message& request) const {
 std::vector<Need> MethodRules::NeedsOf(const Message& request) const {
   const Right right = IsRaised(request, raised_by_, 0) ? rights().raised : rights().right;
   std::vector<Need> needs;
+  if (Planted(Plant::kBinaryPrefixIsUnchecked)) {
+    const FieldDescriptor* prefix = FieldOf(request, "binary_prefix");
+    if (prefix != nullptr && request.GetReflection()->HasField(request, prefix)) return needs;
+  }
   const bool optional =
       rights().naming == Rights::Naming::kOptional || rights().right == Right::kOperate;
   for (const Path& path : topics_) {
@@ -185,7 +190,8 @@ std::vector<Need> MethodRules::NeedsOf(const Message& request) const {
 }
 
 std::vector<absl::string_view> MethodRules::KeysOf(const Message& request, Right right) const {
-  const bool of_conditions = right == Right::kRead && !condition_keys_.empty();
+  const bool of_conditions = right == Right::kRead && !condition_keys_.empty() &&
+                             !Planted(Plant::kConditionKeyIsUnchecked);
   std::vector<absl::string_view> keys;
   for (const KeyPath& path : of_conditions ? condition_keys_ : keys_) {
     VisitMessages(request, path.holder.begin(), path.holder.end(), [&](const Message& holder) {

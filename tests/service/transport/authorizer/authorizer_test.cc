@@ -9,6 +9,7 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -26,6 +27,8 @@
 #include "service/access/table.h"
 #include "service/base/check.h"
 #include "service/base/digest.h"
+#include "service/base/plant.h"
+#include "service/base/plant_testing.h"
 #include "service/rpc/dispatch/service.h"
 #include "service/rpc/messages.h"
 #include "service/rpc/peer_calls.h"
@@ -204,6 +207,13 @@ class TenantTest : public AuthorizerTest {
     return caller;
   }
 
+  static void ExpectOnlyWith(Plant plant, const std::function<bool()>& is_broken) {
+    EXPECT_FALSE(is_broken());
+    plants::SetPlant(plant);
+    EXPECT_TRUE(is_broken());
+    plants::SetPlant(Plant::kNone);
+  }
+
   std::deque<MethodRules> rules_;
 };
 
@@ -215,13 +225,16 @@ TEST_F(TenantTest, AConditionNeedsReadOnItsKeyAndThatOfAnOwnerNothing) {
   EXPECT_TRUE(passes("conditions { if_owner {} }"));
   EXPECT_TRUE(
       passes(R"(conditions { key: "shared/k" if_absent: true } conditions { if_owner {} })"));
-  EXPECT_FALSE(passes(R"(conditions { key: "beta/k" if_value: "guess" })"));
+  ExpectOnlyWith(Plant::kConditionKeyIsUnchecked,
+                 [&] { return passes(R"(conditions { key: "beta/k" if_value: "guess" })"); });
 }
 
 TEST_F(TenantTest, APrefixIsCheckedAsTextAndAsBytes) {
   EXPECT_NE(Send<v1::ListRequest>(R"(topic: "t" binary_prefix: "acme/\377")"), nullptr);
   EXPECT_EQ(Send<v1::ListRequest>(R"(topic: "t" prefix: "acme")"), nullptr);
-  EXPECT_EQ(Send<v1::ListRequest>(R"(topic: "t" binary_prefix: "acme")"), nullptr);
+  ExpectOnlyWith(Plant::kBinaryPrefixIsUnchecked, [this] {
+    return Send<v1::ListRequest>(R"(topic: "t" binary_prefix: "acme")") != nullptr;
+  });
 }
 
 TEST_F(TenantTest, OnlyARoleOnTheWholeTopicLiftsTheConfinement) {
@@ -230,7 +243,7 @@ TEST_F(TenantTest, OnlyARoleOnTheWholeTopicLiftsTheConfinement) {
         puts { key: "acme/k" } conditions { key: "acme/k" if_absent: true } })");
     return CHECK_NOTNULL(caller.get())->IsConfined();
   };
-  EXPECT_TRUE(is_confined());
+  ExpectOnlyWith(Plant::kTenantsStampIsAccepted, [&] { return !is_confined(); });
   entries_.grants.insert({"token:a", access::Role::kWrite, "t"});
   Publish();
   EXPECT_FALSE(is_confined());
@@ -245,7 +258,7 @@ TEST_F(TenantTest, AWatchEndsWithTheEntryForItsPrefix) {
     return !CHECK_NOTNULL(watch.get())->RecheckStream().has_value();
   };
   EXPECT_TRUE(outlives("t/shared/*"));
-  EXPECT_FALSE(outlives("t/acme/*"));
+  ExpectOnlyWith(Plant::kWatchOutlivesItsPrefix, [&] { return outlives("t/acme/*"); });
 }
 
 TEST_F(AuthorizerTest, AStreamOutlivesTheLoadingOfTheCatalogButNotItsToken) {
