@@ -266,8 +266,19 @@ class UpgradeTest(unittest.TestCase):
         with self.assertRaises(grpc.RpcError) as caught:
             self.fenced.append(self.connect(), b"fenced")
         self.assertEqual(reason_of(caught.exception), "PRODUCER_FENCED")
+        self.check_owner_is_not_dropped()
         count = sum(len(writer.records) for writer in self.writers)
         print(f"\n  {step}: {count} records acknowledged", end="", flush=True)
+
+    def check_owner_is_not_dropped(self):
+        """A build that lacks `if_owner` refuses it, both as the called node and as the leader."""
+        stranger = {"if_owner": {"producer_id": 1 << 62, "producer_epoch": 0}}
+        for node in NODES:
+            keys = KeyTopic("puts", open_channel(address(node), self.credentials()))
+            with self.assertRaises(grpc.RpcError) as caught:
+                keys.call("Txn", conditions=[stranger], puts=[{"key": "fenced", "value": "v"}])
+            self.assertIn(reason_of(caught.exception), ("INVALID_REQUEST", "CONDITION_FAILED"))
+            self.assertEqual(info_of(caught.exception).metadata["outcome"], "refused")
 
     def roll(self, programs, direction, nodes, killed=None):
         for node in nodes:
