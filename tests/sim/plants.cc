@@ -168,6 +168,8 @@ constexpr KnownPlant kKnownPlants[] = {
     {"BudgetCountsStoredBytes", 1017},
     {"TurnWakeUpLost", kFirstLockSeed + 3},
     {"TurnNeverEnds", kFirstLockSeed + 3},
+    {"OwnerIsJudgedAtWatermark", kFirstOwnerSeed + 9},
+    {"OwnerIsJudgedBeforeRetry", kFirstOwnerSeed + 10},
 };
 
 }  // namespace

@@ -121,6 +121,8 @@ TEST(SimCluster, OwnersCompareAndSetBesideTheUsersOfKeys) {
   }
   EXPECT_GT(statistics.Get(Counter::kWritesOfOwners), 0u);
   EXPECT_GT(statistics.Get(Counter::kWritesOfReplacedOwners), 0u);
+  EXPECT_GT(statistics.Get(Counter::kFencedTxnsCommitted), 0u);
+  EXPECT_GT(statistics.Get(Counter::kFencedTxnsRefused), 0u);
 }
 
 }  // namespace

@@ -26,8 +26,14 @@ Request RequestOfOwner(const std::string& topic, PartitionId partition) {
 
 }  // namespace
 
-KeyOwners::KeyOwners(World* world, KeyOracle* oracle, size_t nodes, Prng prng, DrawKey draw_key)
-    : world_(*world), oracle_(*oracle), nodes_(nodes), prng_(prng), draw_key_(std::move(draw_key)) {
+KeyOwners::KeyOwners(World* world, KeyOracle* oracle, size_t nodes, Prng prng, DrawKey draw_key,
+                     SendTxn send_txn)
+    : world_(*world),
+      oracle_(*oracle),
+      nodes_(nodes),
+      prng_(prng),
+      draw_key_(std::move(draw_key)),
+      send_txn_(std::move(send_txn)) {
   for (int i = 0; i < world_.options.keys.owners; ++i) Later([this] { Take(); });
 }
 
@@ -90,7 +96,8 @@ void KeyOwners::Read(const Owner& owner) {
 
 void KeyOwners::CompareAndSet(const Owner& owner, const v1::GetResponse& row) {
   Write write{RequestOfOwner<v1::AppendRequest>(owner.topic, owner.partition),
-              {owner.partition, {}, oracle_.Acknowledged(owner.partition), world_.queue.now()}};
+              {owner.partition, RequestOfOwner<v1::TxnRequest>(owner.topic, owner.partition),
+               oracle_.Acknowledged(owner.partition), world_.queue.now()}};
   const std::string value = absl::StrCat("unique of an owner ", ++values_);
   v1::Record& record = *write.request.add_records();
   record.set_key(owner.key);
@@ -112,8 +119,21 @@ void KeyOwners::CompareAndSet(const Owner& owner, const v1::GetResponse& row) {
   }
   write.txn.refused = owner.stamp.producer_epoch() < newest_epochs_[owner.partition];
   if (write.txn.refused) world_.statistics.Add(Counter::kWritesOfReplacedOwners);
+  if (world_.options.keys.owners_send_txns) return SendFenced(owner, std::move(write.txn));
   oracle_.OnSent(write.txn);
   Attempt(owner, std::move(write));
+}
+
+// The owner does not wait for the answer, so that bindings race with the Txn and with its retries.
+void KeyOwners::SendFenced(const Owner& owner, KeyOracle::Txn txn) {
+  if (prng_.Chance(400'000)) txn.request.clear_conditions();
+  v1::TxnRequest::Owner& fence = *txn.request.add_conditions()->mutable_if_owner();
+  fence.set_producer_id(owner.stamp.producer_id());
+  fence.set_producer_epoch(owner.stamp.producer_epoch());
+  const bool goes_on = prng_.Chance(txn.refused ? 200'000 : 600'000);
+  send_txn_(txn);
+  if (goes_on) return Later([this, owner] { Read(owner); });
+  Take();
 }
 
 void KeyOwners::Attempt(const Owner& owner, Write write) {

@@ -46,8 +46,10 @@ KeyUsers::KeyUsers(World* world, size_t nodes, Prng prng)
       prng_(prng),
       oracle_(world),
       lockers_(world, &oracle_, nodes, prng.Fork("lockers")),
-      owners_(world, &oracle_, nodes, prng.Fork("owners"),
-              [this](const controller::Topic& topic) { return DrawKey(topic, std::nullopt); }) {
+      owners_(
+          world, &oracle_, nodes, prng.Fork("owners"),
+          [this](const controller::Topic& topic) { return DrawKey(topic, std::nullopt); },
+          [this](const KeyOracle::Txn& txn) { Send(txn); }) {
   for (size_t i = 0; i < kWatchers; ++i) {
     watchers_.push_back(std::make_unique<KeyWatcher>(world, &oracle_, nodes,
                                                      prng_.Fork(absl::StrCat("watcher ", i))));
@@ -234,6 +236,10 @@ void KeyUsers::Write(const controller::Topic& topic) {
   if (prng_.Chance(400'000)) AddCondition(partition, key, &txn.request);
   if (other != key && prng_.Chance(300'000)) AddWrite(topic, other, &txn.request);
   if (other != key && prng_.Chance(300'000)) AddCondition(partition, other, &txn.request);
+  Send(txn);
+}
+
+void KeyUsers::Send(const KeyOracle::Txn& txn) {
   oracle_.OnSent(txn);
   // A first attempt must not be delayed until a whole table of producers has written.
   const bool stamps = world_.options.producers.table_max >= 10'000 && prng_.Chance(400'000);

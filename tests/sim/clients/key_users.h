@@ -82,6 +82,7 @@ class KeyUsers {
   void History(const controller::Topic& topic);
   void HistoryNext(const std::shared_ptr<Past>& past);
   void Write(const controller::Topic& topic);
+  void Send(const KeyOracle::Txn& txn);
   void SendPlain(const KeyOracle::Txn& txn);
   void Commit(const KeyOracle::Txn& txn);
   void Attempt(const std::shared_ptr<Stamped>& write);

@@ -7,6 +7,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
+#include "service/base/log/producer.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/rpc/call_error.h"
 
@@ -32,6 +33,24 @@ int64_t MsOf(const google::protobuf::Timestamp& time) {
 
 std::string FirstValueOf(const v1::TxnRequest& request) {
   return request.puts().empty() ? "" : request.puts(0).value();
+}
+
+bool HasOwner(const v1::TxnRequest& request) {
+  return std::any_of(request.conditions().begin(), request.conditions().end(),
+                     [](const auto& condition) { return condition.has_if_owner(); });
+}
+
+// The seeds with owners never forget a producer.
+bool IsBoundAt(const ReplicaLog& log, const v1::TxnRequest::Owner& owner, Offset end) {
+  for (size_t i = log.CountBelow(end); i-- > 0;) {
+    const BatchHeader header = quorum::HeaderOf(log[i]).value();
+    for (const auto& [offset, binding] : header.bindings) {
+      if (binding.producer_id == owner.producer_id()) {
+        return binding.producer_epoch == owner.producer_epoch();
+      }
+    }
+  }
+  return false;
 }
 
 }  // namespace
@@ -202,6 +221,25 @@ bool KeyOracle::Holds(PartitionId partition, const v1::TxnRequest::Condition& co
                                   : VersionOf(partition, *state) == condition.if_version();
 }
 
+bool KeyOracle::HoldsAt(PartitionId partition, const v1::TxnRequest::Condition& condition,
+                        Offset end) const {
+  return condition.has_if_owner()
+             ? IsBoundAt(world_.oracle.Committed(partition), condition.if_owner(), end)
+             : Holds(partition, condition, StatesOf(partition, condition.key(), end).front());
+}
+
+void KeyOracle::CheckLogEnd(const Txn& txn, const v1::TxnRequest::Condition& failed,
+                            const google::rpc::Status& error) {
+  if (failed.has_if_owner()) world_.statistics.Add(Counter::kFencedTxnsRefused);
+  const Offset end(transport::MetadataNumber(error, "log_end").value_or(0));
+  if (end >= txn.from && end <= world_.oracle.Committed(txn.partition).end() &&
+      !HoldsAt(txn.partition, failed, end)) {
+    return;
+  }
+  world_.failure.Report("txn", ToText(txn.partition), " ", failed.ShortDebugString(),
+                        " has failed, and the committed log does not show that at ", end.value());
+}
+
 void KeyOracle::OnSent(const Txn& txn) {
   if (absl::StartsWith(FirstValueOf(txn.request), "unique"))
     unique_.emplace(FirstValueOf(txn.request), txn);
@@ -230,6 +268,7 @@ void KeyOracle::OnAnswer(const Txn& txn, const grpc::Status& status,
   // A queue refuses a key that is absent.
   if (index == 0 && txn.request.turn() == v1::TURN_YIELD) return;
   const v1::TxnRequest::Condition& condition = txn.request.conditions(index);
+  if (HasOwner(txn.request)) return CheckLogEnd(txn, condition, error);
   for (const State state : StatesOf(txn.partition, condition.key(), txn.from)) {
     if (!Holds(txn.partition, condition, state)) return;
   }
@@ -245,9 +284,8 @@ void KeyOracle::CheckCommitted(const Txn& txn, Offset base) {
   };
   if (base < txn.from) return report(" lies before its call: ");
   for (const v1::TxnRequest::Condition& condition : txn.request.conditions()) {
-    if (!Holds(txn.partition, condition, StatesOf(txn.partition, condition.key(), base).front())) {
-      return report(" has a false condition: ");
-    }
+    if (condition.has_if_owner()) world_.statistics.Add(Counter::kFencedTxnsCommitted);
+    if (!HoldsAt(txn.partition, condition, base)) return report(" has a false condition: ");
   }
   const Offset end = base + txn.request.puts_size() + txn.request.deletes_size();
   if (end > world_.oracle.Committed(txn.partition).end()) return report(" is not committed: ");

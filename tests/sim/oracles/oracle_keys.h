@@ -3,6 +3,9 @@
 //   * A read shows a state that its key had at some moment of the call.
 //   * The conditions of a committed Txn held just below its offset. A failed one was false at some
 //     moment of the call, and a refused Txn is never in the log. No Txn is there twice.
+//   * `if_owner` holds while its producer and epoch are those of the name's last binding. A Txn
+//   with
+//     it fails with a `log_end` that is committed, and at which the condition is false.
 //   * A synced watcher has the fold of the log at its token.
 //   * History returns a slice of the log, after the fold below an adopted image. It fails only for
 //     a time that such an image covers.
@@ -23,6 +26,7 @@
 #include <utility>
 #include <vector>
 
+#include "google/rpc/status.pb.h"
 #include "quorum/v1/history.pb.h"
 #include "quorum/v1/key.pb.h"
 #include "service/base/ids.h"
@@ -89,6 +93,10 @@ class KeyOracle {
   std::map<std::string, State> Fold(PartitionId partition, Offset end) const;
   std::string VersionOf(PartitionId partition, const DecodedRecord& record) const;
   bool Holds(PartitionId partition, const v1::TxnRequest::Condition& condition, State state) const;
+  // Whether the condition holds for the records below `end`.
+  bool HoldsAt(PartitionId partition, const v1::TxnRequest::Condition& condition, Offset end) const;
+  void CheckLogEnd(const Txn& txn, const v1::TxnRequest::Condition& failed,
+                   const google::rpc::Status& error);
   // The records that History returns if the image ends at `image_end`; absent if it must fail.
   std::optional<std::vector<State>> HistoryOf(PartitionId partition,
                                               const v1::HistoryRequest& request,

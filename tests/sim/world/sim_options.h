@@ -253,6 +253,8 @@ struct KeyOptions {
   int users = 0;
   int lockers = 0;
   int owners = 0;
+  // Whether the owners write with `if_owner`, instead of appending.
+  bool owners_send_txns = false;
   // Whether topics with a partitioner get `prefix` instead of `murmur2`.
   bool by_prefix = false;
   Duration think_max = Duration::zero();

@@ -118,6 +118,10 @@ void DrawKeyUsers(Prng prng, SimOptions* options) {
     // A topic with leases takes no plain append, and a tiny table of producers forgets a stamp.
     if (!keys.leases && options->producers.table_max >= 10'000) {
       keys.owners = static_cast<int>(owners.Between(2, 3));
+      keys.owners_send_txns = owners.Chance(600'000);
+    } else if (options->producers.table_max >= 10'000 && owners.Chance(300'000)) {
+      keys.owners = 2;
+      keys.owners_send_txns = true;
     }
   }
   // A partition must remember a stamp while its write is retried, and wrong clocks jump by a year

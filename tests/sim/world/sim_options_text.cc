@@ -24,7 +24,7 @@ std::string DescribeKeys(const SimOptions& options) {
       keys.late_commit_ppm > 0 ? " late-commits" : "",
       keys.lockers > 0 ? absl::StrCat(" lockers=", keys.lockers) : "",
       keys.owners > 0 ? absl::StrCat(" owners=", keys.owners) : "",
-      keys.by_prefix ? " by-prefix" : "");
+      keys.owners_send_txns ? " if-owner" : "", keys.by_prefix ? " by-prefix" : "");
 }
 
 }  // namespace

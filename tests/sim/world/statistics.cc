@@ -107,6 +107,8 @@ constexpr CounterName kNames[] = {
     {"compressed batches stored", kOptional},
     {"writes of owners", kOptional},
     {"writes of replaced owners", kOptional},
+    {"commits with if_owner", kOptional},
+    {"refusals by if_owner", kOptional},
     {"failed conditions checked", kOptional},
     {"watched maps checked", kOptional},
     {"expiries checked", kOptional},

@@ -80,6 +80,8 @@ enum class Counter : size_t {
   kCompressedBatches,
   kWritesOfOwners,
   kWritesOfReplacedOwners,
+  kFencedTxnsCommitted,
+  kFencedTxnsRefused,
   kFailedConditionsChecked,
   kWatchedMapsChecked,
   kExpiriesChecked,
