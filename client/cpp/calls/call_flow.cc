@@ -49,7 +49,12 @@ void CallFlow::Start() {
     return Conclude(&error);
   }
   if (core_.bad_option.has_value()) return Conclude(&*core_.bad_option);
-  BeginRound();
+  if (IsAbandoned()) return Cancel();
+  if (settings_.key.has_value()) address_ = core_.key_leaders.Hint(*settings_.key);
+  if (address_.empty()) return BeginRound();
+  hinted_ = true;
+  core_.pool.Connect(address_, core_.options.connect_timeout,
+                     [self = shared_from_this()](NodeStubs* node) { self->OnConnected(node); });
 }
 
 void CallFlow::Cancel() {
@@ -95,6 +100,7 @@ void CallFlow::ExpectAnswer(MonoTime due) {
   timer_ = core_.loop.RunAfter(due + ChannelPool::kProbeAfter - core_.loop.Now(),
                                [self = shared_from_this()] {
                                  self->ExpectAnswer(self->core_.loop.Now());
+                                 if (self->hinted_) self->core_.key_leaders.Doubt(self->address_);
                                  self->ProbeNode();
                                });
 }
@@ -166,9 +172,10 @@ void CallFlow::OnConnected(NodeStubs* node) {
   if (node == nullptr) {
     if (core_.pool.has_passed_over()) core_.reached = true;
     core_.cache.NoteUnreachable(address_, core_.loop.Now() + core_.options.avoid_time);
-    return TryCandidate();
+    return std::exchange(hinted_, false) ? BeginRound() : TryCandidate();
   }
-  core_.cache.NoteReachable(address_);
+  // Calls without a hint, such as stale reads, must not follow the others to the leader.
+  if (!hinted_) core_.cache.NoteReachable(address_);
   core_.reached = true;
   if (NeedsLeaderCheck()) {
     return CheckLeaderReach(
@@ -238,6 +245,7 @@ void CallFlow::AttemptFailed(Error error) {
   // No second node can show that this one is silent.
   if (lost && HasOneWay(core_.options)) core_.pool.Reconnect(address_, sent_at_);
   if (state_ == State::kSending) LearnFrom(error);
+  hinted_ = false;
   const std::optional<Duration> delay = DelayAfter(error);
   const bool may_repeat = !settings_.may_repeat || settings_.may_repeat();
   if (cancelled_ || !may_repeat) return Conclude(&error);
@@ -323,6 +331,9 @@ void CallFlow::LearnFrom(const Error& error) {
   const LeaderHint hint = error.leader();
   const bool elsewhere = RetryPolicy::MayRepeat(CallKind::kRead, error) ||
                          RetryPolicy::MayRepeat(settings_.kind, error) || HasUnknownKey(error);
+  if (hinted_ && (elsewhere || error.origin == Error::Origin::kTransport)) {
+    core_.key_leaders.Doubt(address_);
+  }
   if (settings_.partition.has_value() && error.reason != v1::ERROR_REASON_FENCED_LEADER_EPOCH) {
     if (hint.node.has_value()) {
       core_.cache.NoteLeader(*settings_.partition, *hint.node, hint.epoch, hint.address);

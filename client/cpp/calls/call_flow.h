@@ -20,6 +20,7 @@
 
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -57,6 +58,11 @@ struct CallSettings {
   bool repeats_only_refusals = false;
   // No attempt follows an error for which this returns true. May be empty.
   std::function<bool(const Error&)> is_final = nullptr;
+  // The first attempt goes to the leader of this key, if KeyLeaders has a hint of it.
+  std::optional<CalledKey> key = {};
+  // Once this is true, the call does not start, and ClientCore::CancelAbandoned ends it. May be
+  // null.
+  std::shared_ptr<const std::atomic<bool>> abandoned = nullptr;
 };
 
 class CallFlow : public std::enable_shared_from_this<CallFlow> {
@@ -72,6 +78,7 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   // Ends the call, at once or when the current attempt has ended. The error is a refusal
   // (ProvesRefusal) if certainly no attempt was executed.
   void Cancel();
+  bool IsAbandoned() const { return settings_.abandoned != nullptr && settings_.abandoned->load(); }
 
   // Ends the current attempt if it is at `address` and may be repeated elsewhere.
   void LeaveSilent(const std::string& address);
@@ -189,6 +196,8 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   size_t next_candidate_ = 0;
   // The node of the current or the last attempt.
   std::string address_;
+  // A hint has chosen that node, and the attempt is not over.
+  bool hinted_ = false;
   MonoTime sent_at_;
   // Ends kWaiting. In kSending it probes the node.
   EventLoop::TimerId timer_;

@@ -321,6 +321,10 @@ bool ChannelPool::PassOver(Node* node, const ProbeCall& probe_call) {
   return true;
 }
 
+std::string ChannelPool::AddressOf(int32_t node_id) const {
+  return answer_.has_value() ? AddressIn(*answer_, node_id) : "";
+}
+
 // Addresses from another source may be newer, so they stay.
 void ChannelPool::LearnAddresses() {
   if (cluster_.cache == nullptr || cluster_.cache->knows_nodes() || !answer_.has_value()) return;

@@ -109,6 +109,8 @@ class ChannelPool {
   bool was_accepted() const { return answer_.has_value(); }
   // Whether that description has several nodes.
   bool has_several_nodes() const { return answer_.has_value() && answer_->nodes_size() > 1; }
+  // The address of one of them; empty if it is not known.
+  std::string AddressOf(int32_t node_id) const;
   // Makes their addresses candidates, because a node is lost, late or cut off.
   void LearnAddresses();
   // A call has failed at this address, so its name may have better ones by now.

@@ -15,6 +15,7 @@
 #include "client/cpp/calls/channel_pool.h"
 #include "client/cpp/calls/commit_slots.h"
 #include "client/cpp/calls/event_loop.h"
+#include "client/cpp/calls/key_leaders.h"
 #include "client/cpp/calls/lock_lines.h"
 #include "client/cpp/calls/metadata_cache.h"
 #include "client/cpp/calls/option_checks.h"
@@ -51,6 +52,8 @@ struct ClientCore {
 
   // Moves the calls and streams at this address to other nodes.
   void LeaveSilent(const std::string& address);
+  // Cancels the calls whose CallSettings::abandoned is true.
+  void CancelAbandoned();
 
   const ClientOptions options;
   // If present, each call fails with this error.
@@ -60,6 +63,7 @@ struct ClientCore {
   MetadataCache cache;
   EventLoop loop;
   ChannelPool pool;
+  KeyLeaders key_leaders{*this};
   // Any thread may use these two.
   CommitSlots commit_slots;
   LockLines lock_lines;

@@ -66,6 +66,13 @@ void Learn(const v1::DescribeClusterResponse& response, MetadataCache* cache) {
   LearnNodes(response, cache);
 }
 
+std::string AddressIn(const v1::DescribeClusterResponse& response, int32_t node_id) {
+  for (const auto& node : response.nodes()) {
+    if (node.node_id() == node_id) return ClientAddress(node.endpoints());
+  }
+  return "";
+}
+
 std::optional<Error> EntryError(const v1::ListOffsetsResponse& response) {
   for (const auto& topic : response.topics()) {
     if (topic.has_error()) return ErrorFromStatus(topic.error());

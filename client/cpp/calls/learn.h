@@ -4,7 +4,9 @@
 
 #pragma once
 
+#include <cstdint>
 #include <optional>
+#include <string>
 
 #include "client/cpp/calls/metadata_cache.h"
 #include "client/error.h"
@@ -23,6 +25,9 @@ void Learn(const v1::ListOffsetsResponse& response, MetadataCache* cache);
 void Learn(const v1::DescribeTopicResponse& response, MetadataCache* cache);
 void Learn(const v1::DescribeQuorumResponse& response, MetadataCache* cache);
 void Learn(const v1::DescribeClusterResponse& response, MetadataCache* cache);
+
+// The address at which clients call the node; empty if the answer lacks it.
+std::string AddressIn(const v1::DescribeClusterResponse& response, int32_t node_id);
 
 // The error of the first failed entry in the answer; empty if none failed.
 std::optional<Error> EntryError(const v1::ListOffsetsResponse& response);

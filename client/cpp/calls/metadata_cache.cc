@@ -79,6 +79,12 @@ bool MetadataCache::IsGiven(const std::string& address) const {
   return absl::c_count(bootstrap_, address) > 0 || absl::c_count(Seeds(), address) > 0;
 }
 
+bool MetadataCache::Admits(const std::string& address, MonoTime now) const {
+  const auto avoided = avoid_until_.find(address);
+  if (avoided != avoid_until_.end() && now < avoided->second) return false;
+  return !direct_ || IsGiven(address);
+}
+
 std::vector<std::string> MetadataCache::Candidates(const std::optional<PartitionName>& partition,
                                                    MonoTime now) const {
   std::vector<std::string> ordered;

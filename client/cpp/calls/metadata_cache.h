@@ -63,6 +63,9 @@ class MetadataCache {
   // True for an address of the bootstrap list, and for a seed.
   bool IsGiven(const std::string& address) const;
 
+  // Whether a call may go to this address first: it is neither avoided nor excluded by `direct`.
+  bool Admits(const std::string& address, MonoTime now) const;
+
   // All known addresses, each once, the best first: the leader of `partition` if one is given, the
   // address that answered last, the bootstrap list, the other nodes, the seeds. Addresses that were
   // unreachable come last, beginning with the one that failed longest ago. Never empty.

@@ -73,6 +73,13 @@ void ClientCore::LeaveSilent(const std::string& address) {
   for (const std::shared_ptr<CallFlow>& flow : running) flow->LeaveSilent(address);
 }
 
+void ClientCore::CancelAbandoned() {
+  const auto running = flows;
+  for (const std::shared_ptr<CallFlow>& flow : running) {
+    if (flow->IsAbandoned()) flow->Cancel();
+  }
+}
+
 QuorumClient::QuorumClient(ClientOptions options) : core_(MakeCore(std::move(options))) {
   const std::vector<std::string>& bootstrap = core_->options.bootstrap;
   if (std::any_of(bootstrap.begin(), bootstrap.end(), HasHostName)) {

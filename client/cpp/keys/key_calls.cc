@@ -58,18 +58,17 @@ bool ShowsEmptyStock(const Error& error) {
 }
 
 std::optional<CommitSlots::Slot> TakeCommitSlot(const std::shared_ptr<ClientCore>& core,
-                                                CallOptions options, Duration time_max) {
+                                                CallSettings settings, Duration time_max) {
   if (auto slot = core->commit_slots.Take()) return slot;
   if (core->commit_slots.IsStockEmpty(core->clock.Now())) return std::nullopt;
   const bool is_lease = time_max < KeyCalls::kNoStepMax;
   if (is_lease && core->commit_slots.HasShortage(core->clock.Now())) return std::nullopt;
   // The write can do without an id, so it keeps half of its time.
-  options.timeout = std::min<Duration>(options.timeout / 2, time_max);
+  settings.options.timeout = std::min<Duration>(settings.options.timeout / 2, time_max);
   auto steps = StepsOf<v1::InitProducerRequest, v1::InitProducerResponse>();
   steps.set_timeout = [](v1::InitProducerRequest* request, Duration timeout) {
     SetTimeout(request, std::min(timeout, kIdWaitMax));
   };
-  CallSettings settings{CallKind::kIdempotent, std::nullopt, options};
   settings.is_final = &ShowsEmptyStock;
   const auto result = Call<v1::InitProducerRequest, v1::InitProducerResponse>(
       core, std::move(settings), {}, std::move(steps));
@@ -85,13 +84,13 @@ std::optional<CommitSlots::Slot> TakeCommitSlot(const std::shared_ptr<ClientCore
 
 // Sets `retried` if an attempt follows one whose outcome is unknown.
 Result<v1::CommitResponse> CallCommit(const std::shared_ptr<ClientCore>& core,
-                                      v1::CommitRequest request, const CallOptions& options,
-                                      Duration attempt_time_max, bool* retried) {
-  CallSettings settings{CallKind::kIdempotent, std::nullopt, options, attempt_time_max};
+                                      v1::CommitRequest request, CallSettings settings,
+                                      bool* retried) {
   settings.transfers = request.ByteSizeLong() > kTransferBytesMin;
-  settings.options.on_retry = [retried, &options](const RetryNotice& notice) {
+  settings.options.on_retry = [retried,
+                               on_retry = settings.options.on_retry](const RetryNotice& notice) {
     if (!ProvesRefusal(notice.error)) *retried = true;
-    if (options.on_retry) options.on_retry(notice);
+    if (on_retry) on_retry(notice);
   };
   const auto prepare_attempt = [retried](v1::CommitRequest* attempt, Duration timeout) {
     SetTimeout(attempt->mutable_txn(), timeout);
@@ -103,10 +102,13 @@ Result<v1::CommitResponse> CallCommit(const std::shared_ptr<ClientCore>& core,
                                                            prepare_attempt));
 }
 
+const std::string& FirstKeyOf(const v1::TxnRequest& txn) {
+  return txn.puts().empty() ? txn.deletes(0).binary_key() : txn.puts(0).binary_key();
+}
+
 uint32_t PartitionOfTxn(const v1::TxnRequest& txn, uint32_t partition_count) {
   if (txn.has_partition()) return txn.partition();
-  return PartitionOfKey(txn.puts().empty() ? txn.deletes(0).binary_key() : txn.puts(0).binary_key(),
-                        partition_count);
+  return PartitionOfKey(FirstKeyOf(txn), partition_count);
 }
 
 Error EntriesAreMissing() {
@@ -151,18 +153,26 @@ void SetTtl(Duration ttl, v1::TxnRequest::Put* put) {
 
 // The calls of one write share its timeout.
 struct KeyCalls::TimeLimit {
-  const Clock& clock;
+  const KeyCalls& calls;
   const CallOptions& options;
-  MonoTime deadline;
   Duration step_max;
+  MonoTime deadline = DeadlineAfter(calls.core_->clock.Now(), options.timeout);
 
-  CallOptions Rest() const { return {deadline - clock.Now(), options.on_retry}; }
+  // For a call that gets the rest of the time.
+  CallSettings Rest(CallKind kind) const {
+    CallSettings settings{
+        kind, std::nullopt, {deadline - calls.core_->clock.Now(), options.on_retry}};
+    settings.abandoned = calls.abandoned_;
+    return settings;
+  }
 };
 
 Result<v1::GetKeyResponse> KeyCalls::Get(v1::GetKeyRequest request,
                                          const CallOptions& options) const {
   CallSettings settings{CallKind::kRead, std::nullopt, options};
   settings.may_transfer = true;
+  const std::string& key = request.has_key() ? request.key() : request.binary_key();
+  if (!request.stale_ok()) settings.key = CalledKey{topic_, partition_, key};
   return CallKeyMethod<v1::GetKeyResponse>(core_, "/quorum.v1.KeyService/Get", settings,
                                            Addressed(std::move(request)));
 }
@@ -207,10 +217,11 @@ Result<v1::TxnResponse> KeyCalls::Write(v1::TxnRequest request, Stamper stamper,
   if (txn.ByteSizeLong() > kAppendBytesMax) {
     return NotSentError(google::rpc::INVALID_ARGUMENT, "a write of keys may have at most 2 MiB");
   }
-  const TimeLimit limit{core_->clock, options, DeadlineAfter(core_->clock.Now(), options.timeout),
-                        step_max};
+  const TimeLimit limit{*this, options, step_max};
   std::optional<Result<v1::TxnResponse>> result;
-  if (stamper == Stamper::kClient) result = Commit(txn, limit);
+  if (stamper == Stamper::kClient) {
+    result = Commit(txn, limit, CalledKey{topic_, partition_, FirstKeyOf(txn)});
+  }
   if (!result.has_value()) result = SendOnce(std::move(txn), limit);
   if (result->ok() && result->value().entries_size() != writes) {
     return EntriesAreMissing();
@@ -221,9 +232,12 @@ Result<v1::TxnResponse> KeyCalls::Write(v1::TxnRequest request, Stamper stamper,
 std::optional<Result<v1::TxnResponse>> KeyCalls::WriteStamped(v1::TxnRequest request,
                                                               const CallOptions& options,
                                                               Duration step_max) {
-  const TimeLimit limit{core_->clock, options, DeadlineAfter(core_->clock.Now(), options.timeout),
-                        step_max};
-  return Commit(Addressed(std::move(request)), limit);
+  return Commit(Addressed(std::move(request)), {*this, options, step_max}, std::nullopt);
+}
+
+void KeyCalls::Abandon() {
+  if (abandoned_->exchange(true)) return;
+  core_->loop.Post([core = core_.get()] { core->CancelAbandoned(); });
 }
 
 Result<KeyCalls::KnownTopic> KeyCalls::Describe(const TimeLimit& limit) {
@@ -234,7 +248,7 @@ Result<KeyCalls::KnownTopic> KeyCalls::Describe(const TimeLimit& limit) {
   v1::DescribeTopicRequest request;
   request.set_name(topic_);
   const auto result = Call<v1::DescribeTopicRequest, v1::DescribeTopicResponse>(
-      core_, {CallKind::kRead, std::nullopt, limit.Rest()}, std::move(request),
+      core_, limit.Rest(CallKind::kRead), std::move(request),
       StepsOf<v1::DescribeTopicRequest, v1::DescribeTopicResponse>());
   if (!result.ok()) return result.error();
   const auto& topic = result.value().topic();
@@ -244,7 +258,8 @@ Result<KeyCalls::KnownTopic> KeyCalls::Describe(const TimeLimit& limit) {
 }
 
 std::optional<Result<v1::TxnResponse>> KeyCalls::Commit(const v1::TxnRequest& txn,
-                                                        const TimeLimit& limit) {
+                                                        const TimeLimit& limit,
+                                                        const std::optional<CalledKey>& key) {
   using Outcome = Result<v1::TxnResponse>;
   for (int stamps = 0; stamps < kStampsMax; ++stamps) {
     v1::CommitRequest request;
@@ -256,7 +271,7 @@ std::optional<Result<v1::TxnResponse>> KeyCalls::Commit(const v1::TxnRequest& tx
       request.mutable_txn()->set_topic_id(topic.value().id);
     }
     const std::optional<CommitSlots::Slot> slot =
-        TakeCommitSlot(core_, limit.Rest(), limit.step_max);
+        TakeCommitSlot(core_, limit.Rest(CallKind::kIdempotent), limit.step_max);
     if (!slot.has_value()) break;
     request.mutable_producer()->set_producer_id(slot->producer_id);
     request.mutable_producer()->set_producer_epoch(slot->counter);
@@ -265,9 +280,11 @@ std::optional<Result<v1::TxnResponse>> KeyCalls::Commit(const v1::TxnRequest& tx
     const v1::KeyEntry earlier = FindLastWrite(request.txn());
     request.set_committed_offset(earlier.offset());
     request.set_committed_epoch(earlier.leader_epoch());
+    CallSettings settings = limit.Rest(CallKind::kIdempotent);
+    settings.attempt_time_max = limit.step_max;
+    settings.key = key;
     bool retried = false;
-    const auto result =
-        CallCommit(core_, std::move(request), limit.Rest(), limit.step_max, &retried);
+    const auto result = CallCommit(core_, std::move(request), std::move(settings), &retried);
     if (!retried && result.ok() && result.value().duplicate()) return Outcome(StampWasStored());
     if (!retried && ShowsUsedStamp(result)) continue;
     core_->commit_slots.Return(*slot);
@@ -315,7 +332,8 @@ Result<v1::TxnResponse> KeyCalls::SendOnce(v1::TxnRequest request, const TimeLim
   } else if (RetryPolicy::MayRepeat(CallKind::kRead, topic.error())) {
     return AsUnwritten(topic.error());
   }
-  CallSettings settings{CallKind::kChange, partition, limit.Rest()};
+  CallSettings settings = limit.Rest(CallKind::kChange);
+  settings.partition = std::move(partition);
   settings.transfers = request.ByteSizeLong() > kTransferBytesMin;
   // A node that has repeated the write may fail with a transient error that is no refusal.
   settings.repeats_only_refusals = true;

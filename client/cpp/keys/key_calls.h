@@ -1,11 +1,12 @@
 // KeyCalls: the unary calls on the keys of one topic, with the client's retries. KV and quorumctl
 // are built on it. It sets the topic and the partition of each request.
 //
-// Thread: any. Only StartRepeatable may run on the event loop's.
+// Thread: any. Only StartRepeatable and Abandon may run on the event loop's.
 
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -24,6 +25,7 @@
 
 namespace quorum::client {
 
+struct CalledKey;
 struct ClientCore;
 
 // An entry has its key and its value either as text or as bytes.
@@ -61,6 +63,9 @@ class KeyCalls {
   // attempt, so that a lease does not run out meanwhile.
   Result<v1::TxnResponse> Write(v1::TxnRequest request, Stamper stamper, const CallOptions& options,
                                 Duration step_max = kNoStepMax);
+
+  // Cancels the calls of Write that are under way, and refuses later ones. Does not block.
+  void Abandon();
 
   // Like Write, but checks neither the request nor the response, and never sends a plain Txn.
   // Empty: there is no stamp, and nothing was written.
@@ -101,8 +106,10 @@ class KeyCalls {
   std::optional<Error> ReadPages(const char* method, Request request, const CallOptions& options,
                                  const std::function<bool(const Response&)>& take) const;
   Result<KnownTopic> Describe(const TimeLimit& limit);
-  // Empty: nothing was written, and the request must be sent as a plain Txn.
-  std::optional<Result<v1::TxnResponse>> Commit(const v1::TxnRequest& txn, const TimeLimit& limit);
+  // Empty: nothing was written, and the request must be sent as a plain Txn. `key` is that of
+  // CallSettings.
+  std::optional<Result<v1::TxnResponse>> Commit(const v1::TxnRequest& txn, const TimeLimit& limit,
+                                                const std::optional<CalledKey>& key);
   // No attempt can lie below an earlier write, so a full producer table can still judge a retry.
   v1::KeyEntry FindLastWrite(const v1::TxnRequest& txn);
   void NoteWrite(uint64_t topic_id, const v1::TxnResponse& response);
@@ -111,6 +118,7 @@ class KeyCalls {
   const std::shared_ptr<ClientCore> core_;
   const std::string topic_;
   const std::optional<uint32_t> partition_;
+  const std::shared_ptr<std::atomic<bool>> abandoned_ = std::make_shared<std::atomic<bool>>(false);
   Mutex mutex_;
   std::optional<KnownTopic> known_ ABSL_GUARDED_BY(mutex_);
   // A recent write, by topic id and partition.
