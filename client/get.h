@@ -66,7 +66,7 @@ AppendSpec CompareAndSet(const KeyState& state, std::optional<std::string> value
 
 // True if such an append was refused by its condition: get the key, and decide again. A conflict
 // may be spurious, as after a leader election. Never do so after the outcome Unknown, because that
-// append may still commit.
+// append may still commit. It also tells the conflict of Shard::CompareAndSet (lead.h).
 bool IsConflict(const AppendOutcome& outcome);
 
 }  // namespace quorum::client

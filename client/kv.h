@@ -60,7 +60,7 @@ struct KeyCondition {
 
 // An empty version means that the key is absent.
 KeyCondition IfVersion(std::string version);
-// An empty value makes the write fail with INVALID_REQUEST.
+// An empty value makes the write fail with INVALID_REQUEST, except in Shard::Txn.
 KeyCondition IfValue(std::string value);
 KeyCondition IfAbsent();
 

@@ -42,6 +42,7 @@
 #include "client/client_options.h"
 #include "client/cpp/read/table_fold.h"
 #include "client/error.h"
+#include "client/kv.h"
 #include "client/partition_name.h"
 #include "client/producer.h"
 #include "quorum/v1/record.pb.h"
@@ -70,7 +71,7 @@ struct Grant {
 
 // Shard: one partition, from its grant until the function returns.
 //
-// Thread: the table and the appends belong to one thread at a time; the rest to any.
+// Thread: the table and the writes belong to one thread at a time; the rest to any.
 class Shard {
  public:
   // The state only advances, in this order.
@@ -94,7 +95,7 @@ class Shard {
 
   // The last value of each key: of the records that earlier owners have written, and of the appends
   // of this shard. With LeadOptions::follow it gets the records of other producers too; otherwise
-  // its `next_offset` does not move. It changes only inside the appends and AwaitChanges, so it
+  // its `next_offset` does not move. It changes only inside the writes and AwaitChanges, so it
   // needs no lock.
   virtual const TableState& table() const = 0;
   // Null if the key has no value. Valid until the table changes.
@@ -113,7 +114,8 @@ class Shard {
   // A pipeline passes the results of a whole TailRecords event and their position to one Append, so
   // they share a commit.
   virtual AppendOutcome Append(std::vector<v1::Record> records) = 0;
-  // Both overwrite whatever other writers have stored under the key; CompareAndSet does not.
+  // Both overwrite whatever other writers have stored under the key; Txn and CompareAndSet need
+  // not.
   AppendOutcome Put(std::string key, std::string value);
   AppendOutcome Delete(std::string key);
 
@@ -122,17 +124,23 @@ class Shard {
   // the shard the error is ignored, because that end has probably caused it.
   virtual void Fail(Error error) = 0;
 
-  // Sets the key to `value` if its value is `old`. An empty optional stands for an absent key, so
-  // it deletes as `value`. Otherwise the call is refused, IsConflict (get.h) is true, the table
-  // shows the other value, and the shard goes on. No conflict is spurious. A value that has changed
-  // and changed back passes.
+  // Like KV::Txn, but fenced: a replaced owner writes nothing. All keys must be in the shard's
+  // partition, and IfValue may be empty. It also works on a topic with leases, which takes no
+  // appends. Without LeadOptions::follow the result is INVALID_ARGUMENT.
   //
-  // The records of `also` need keys, and commit with the write. Their values are not compared, but
-  // the call waits while others write those keys, so they should belong to the owner. All other
-  // outcomes are those of Append. Without LeadOptions::follow the result is INVALID_ARGUMENT.
-  virtual AppendOutcome CompareAndSet(std::string key, std::optional<std::string> old,
-                                      std::optional<std::string> value,
-                                      std::vector<v1::Record> also = {}) = 0;
+  // After a commit, the table shows the writes, or the shard is lost. After IsConflict (kv.h), it
+  // shows what made the condition false. The shard is lost if the outcome is unknown, and after
+  // PRODUCER_FENCED or TOPIC_REPLACED. It outlives all other refusals.
+  virtual Result<std::vector<KeyEntry>> Txn(KeyTxn txn) = 0;
+
+  // A Txn that sets the key to `value` if its value is `old`. An empty optional stands for an
+  // absent key, so it deletes as `value`. IsConflict (get.h) tells a conflict, which is never
+  // spurious. A value that has changed and changed back passes.
+  //
+  // The records of `also` commit with the write, and have no condition. Each needs a key of its
+  // own, and can have neither headers nor a timestamp.
+  AppendOutcome CompareAndSet(std::string key, std::optional<std::string> old,
+                              std::optional<std::string> value, std::vector<v1::Record> also = {});
 };
 
 // The default of LeadOptions::timeout. The extra nanosecond distinguishes it from an explicit 30 s.

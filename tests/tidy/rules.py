@@ -67,7 +67,7 @@ FOLDERS = {
 # Each folder of the C++ library, with the other folders that it may include. All see the API.
 CLIENT_FOLDERS = {
     "calls": [], "append": ["calls"], "read": ["calls"], "keys": ["calls"], "admin": ["calls"],
-    "lead": ["calls", "read"], "consume": ["calls", "read", "lead"],
+    "lead": ["calls", "read", "keys"], "consume": ["calls", "read", "lead"],
 }
 
 # The parts of the shard never use one another, so that none of them is entered again in the middle

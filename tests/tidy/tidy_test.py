@@ -85,7 +85,7 @@ class RulesTest(unittest.TestCase):
         self.assertIn("folder_order", found("service/shard/unknown/a.cc", ""))
 
     def test_client_folders(self):
-        bad = ['#include "client/cpp/consume/b.h"\n', '#include "client/cpp/keys/b.h"\n']
+        bad = ['#include "client/cpp/consume/b.h"\n', '#include "client/cpp/admin/b.h"\n']
         good = ['#include "client/cpp/read/b.h"\n', '#include "client/kv.h"\n']
         self.check("client_folders", "client/cpp/lead/a.cc", bad, good)
         self.assertIn("client_folders", found("client/cpp/unknown/a.cc", ""))

@@ -26,6 +26,14 @@ ProducerOptions ProducerOptionsOf(const LeadOptions& lead,
   return options;
 }
 
+void AddWrite(std::string key, std::optional<std::string> value, KeyTxn* txn) {
+  if (value.has_value()) {
+    txn->puts.push_back({std::move(key), *std::move(value)});
+  } else {
+    txn->deletes.push_back(std::move(key));
+  }
+}
+
 }  // namespace
 
 void Shard::AwaitEnd() {
@@ -50,10 +58,31 @@ AppendOutcome Shard::Delete(std::string key) {
   return Append({std::move(tombstone)});
 }
 
+AppendOutcome Shard::CompareAndSet(std::string key, std::optional<std::string> old,
+                                   std::optional<std::string> value, std::vector<v1::Record> also) {
+  KeyTxn txn;
+  txn.conditions.emplace_back(key, old.has_value() ? IfValue(*std::move(old)) : IfAbsent());
+  AddWrite(std::move(key), std::move(value), &txn);
+  for (const v1::Record& record : also) {
+    if (!record.has_key() || !record.headers().empty() || record.has_timestamp_ms()) {
+      return Refused{
+          NotSentError(google::rpc::INVALID_ARGUMENT,
+                       "a record of `also` needs a key, and can have neither headers nor "
+                       "a timestamp, because a Txn stores only keys and values")};
+    }
+    AddWrite(record.key(), record.has_value() ? std::optional(record.value()) : std::nullopt, &txn);
+  }
+  const Result<std::vector<KeyEntry>> written = Txn(std::move(txn));
+  if (!written.ok()) return OutcomeOf(written.error());
+  const KeyEntry& first = written.value().front();
+  return Committed{first.offset, first.leader_epoch, std::nullopt, false,
+                   grant().producer.topic_id};
+}
+
 Member::Member(const QuorumClient& client, std::string topic, LeadOptions options, Work work)
     : waits_(std::make_shared<MemberWaits>()),
       producer_(client, ProducerOptionsOf(options, waits_)),
-      core_(std::make_shared<MemberCore>(*client.core(), producer_, waits_, std::move(topic),
+      core_(std::make_shared<MemberCore>(client.core(), producer_, waits_, std::move(topic),
                                          std::move(options), std::move(work))) {
   core_->loop().Post([core = core_] { core->Start(); });
 }

@@ -86,9 +86,11 @@ bool MemberCore::PartitionState::RunsGrant() const {
          running->grant().leader_epoch == grant->leader_epoch;
 }
 
-MemberCore::MemberCore(ClientCore& client, Producer& producer, std::shared_ptr<MemberWaits> waits,
-                       std::string topic, LeadOptions options, Member::Work work)
-    : client_(client),
+MemberCore::MemberCore(const std::shared_ptr<ClientCore>& client, Producer& producer,
+                       std::shared_ptr<MemberWaits> waits, std::string topic, LeadOptions options,
+                       Member::Work work)
+    : client_(*client),
+      shared_client_(client),
       producer_(producer),
       waits_(std::move(waits)),
       topic_(std::move(topic)),
@@ -387,8 +389,9 @@ bool MemberCore::Run(uint32_t partition) {
   const bool follows = options_.follow && table.has_value();
   const TailSpec rest = follows ? RestOf(place.grant->partition, *table) : TailSpec();
   producer_.Adopt(place.grant->partition, place.grant->producer);
-  const auto shard = std::make_shared<OwnedShard>(*place.grant, std::move(table), producer_,
-                                                  lease_end_, client_.clock, *waits_, timeout_);
+  const auto shard =
+      std::make_shared<OwnedShard>(*place.grant, std::move(table), producer_, lease_end_,
+                                   shared_client_.lock(), *waits_, timeout_);
   pthread_t thread = {};
   const int error = StartFunctionThread(
       [self = shared_from_this(), shard, follows] { self->RunFunction(shard, follows); }, &thread);
@@ -407,8 +410,9 @@ bool MemberCore::Run(uint32_t partition) {
 void MemberCore::RunFunction(const std::shared_ptr<OwnedShard>& shard, bool follows) {
   const std::shared_ptr<MemberCore> self = shared_from_this();
   const uint32_t partition = shard->grant().partition.index;
-  const auto on_demand = [&self, partition] {
-    self->loop().Post([self, partition] { self->tables_->NoteDemand(partition); });
+  const auto on_demand = [&self, partition](std::optional<Offset> awaited) {
+    self->loop().Post(
+        [self, partition, awaited] { self->tables_->NoteDemand(partition, awaited); });
   };
   if (follows) shard->Follow(options_, on_demand);
   work_(*shard);

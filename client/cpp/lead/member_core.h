@@ -38,8 +38,9 @@ namespace quorum::client {
 class MemberCore : public std::enable_shared_from_this<MemberCore> {
  public:
   // On any thread.
-  MemberCore(ClientCore& client, Producer& producer, std::shared_ptr<MemberWaits> waits,
-             std::string topic, LeadOptions options, Member::Work work);
+  MemberCore(const std::shared_ptr<ClientCore>& client, Producer& producer,
+             std::shared_ptr<MemberWaits> waits, std::string topic, LeadOptions options,
+             Member::Work work);
 
   void Start();
   void Leave();
@@ -118,6 +119,8 @@ class MemberCore : public std::enable_shared_from_this<MemberCore> {
   void EndIfIdle();
 
   ClientCore& client_;
+  // The same for the shards. It is weak, because the client's loop holds this member.
+  const std::weak_ptr<ClientCore> shared_client_;
   Producer& producer_;
   const std::shared_ptr<MemberWaits> waits_;
   const std::string topic_;

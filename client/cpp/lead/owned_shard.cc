@@ -8,8 +8,9 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "client/cpp/calls/channel_pool.h"
+#include "client/cpp/calls/client_core.h"
 #include "client/cpp/calls/deadline.h"
-#include "client/get.h"
+#include "client/cpp/keys/key_messages.h"
 #include "service/base/check.h"
 
 namespace quorum::client {
@@ -19,23 +20,19 @@ namespace {
 // busy function does not delay the tables of other shards.
 constexpr size_t kShardBacklogMax = size_t{1} << 20;
 constexpr size_t kShardEventBytes = 256;
-// The pause after a refused condition whose error names no later end of the log.
-constexpr Duration kConditionPauseMin = std::chrono::milliseconds(10);
-constexpr Duration kConditionPauseMax = std::chrono::seconds(1);
 
 Refused LostRefusal(const PartitionName& partition) {
   return {NotSentError(google::rpc::FAILED_PRECONDITION,
                        "this member has lost " + partition.ToString())};
 }
 
-Refused ValueConflict() {
-  Error error = ClientError(google::rpc::ABORTED,
-                            "the key has another value; read the table and decide again");
-  error.origin = Error::Origin::kServer;
-  error.reason = v1::ERROR_REASON_OFFSET_MISMATCH;
-  error.reason_name = "OFFSET_MISMATCH";
-  error.metadata["outcome"] = "refused";
-  return {std::move(error)};
+// A replaced owner must not take the refusal for a conflict and decide again. So it gets the error
+// of a fenced append.
+Error AsFenced(Error error) {
+  error.code = google::rpc::FAILED_PRECONDITION;
+  error.reason = v1::ERROR_REASON_PRODUCER_FENCED;
+  error.reason_name = "PRODUCER_FENCED";
+  return error;
 }
 
 // A named producer appends nothing more after these outcomes (producer.h).
@@ -58,23 +55,29 @@ Duration AppendTimeOf(const LeadOptions& options) {
 }
 
 OwnedShard::OwnedShard(Grant grant, std::optional<TableState> table, Producer& producer,
-                       const std::atomic<MonoTime>& lease_end, const Clock& clock,
-                       MemberWaits& waits, Duration group_timeout)
+                       const std::atomic<MonoTime>& lease_end,
+                       const std::shared_ptr<ClientCore>& client, MemberWaits& waits,
+                       Duration group_timeout)
     : grant_(std::move(grant)),
       keeps_rows_(table.has_value()),
       producer_(producer),
+      keys_(client, grant_.partition.topic, grant_.partition.index),
       lease_end_(lease_end),
-      clock_(clock),
+      clock_(client->clock),
       waits_(waits),
       group_timeout_(group_timeout),
       table_(std::move(table).value_or(TableState())) {}
 
-void OwnedShard::Follow(const LeadOptions& options, std::function<void()> on_demand) {
+void OwnedShard::Follow(const LeadOptions& options, OnDemand on_demand) {
   const auto note = [this](const std::string& key, const TableRow*) { changed_keys_.insert(key); };
   fold_.emplace(grant_.partition, TableFold::Options{options.table_bytes_max, note},
                 std::move(table_));
   on_demand_ = std::move(on_demand);
   append_time_ = AppendTimeOf(options);
+  on_retry_ = [this, on_retry = options.on_retry](const RetryNotice& notice) {
+    waits_.NoteAppendRetry(notice.error.ToString(), clock_.Now());
+    if (on_retry) on_retry(notice);
+  };
 }
 
 bool OwnedShard::Offer(TailEvent event, size_t bytes) {
@@ -86,10 +89,13 @@ bool OwnedShard::Offer(TailEvent event, size_t bytes) {
 }
 
 void OwnedShard::End(State state) {
-  MutexLock lock(&mutex_);
-  state_ = std::max(state_, state);
-  ended_at_ = std::min(ended_at_, clock_.Now());
-  changed_.NotifyAll();
+  {
+    MutexLock lock(&mutex_);
+    state_ = std::max(state_, state);
+    ended_at_ = std::min(ended_at_, clock_.Now());
+    changed_.NotifyAll();
+  }
+  if (state == State::kLost) keys_.Abandon();
 }
 
 void OwnedShard::Fail(Error error) {
@@ -134,51 +140,7 @@ bool OwnedShard::AwaitState(State least, Duration time_max) {
 }
 
 AppendOutcome OwnedShard::Append(std::vector<v1::Record> records) {
-  return Send({grant_.partition, std::move(records)});
-}
-
-// The table has no offsets of deleted keys, so the condition is the position of the whole table.
-// The producer reports a conflict only if no attempt can commit any more; otherwise the shard is
-// lost.
-AppendOutcome OwnedShard::CompareAndSet(std::string key, std::optional<std::string> old,
-                                        std::optional<std::string> value,
-                                        std::vector<v1::Record> also) {
-  if (!fold_.has_value()) {
-    return Refused{NotSentError(google::rpc::INVALID_ARGUMENT,
-                                "Shard::CompareAndSet needs LeadOptions::tables and follow")};
-  }
-  AppendSpec spec{grant_.partition, std::move(also)};
-  spec.same_keys = true;
-  v1::Record& own = *spec.records.emplace(spec.records.begin());
-  own.set_key(key);
-  if (value.has_value()) own.set_value(*std::move(value));
-  const MonoTime until = DeadlineAfter(clock_.Now(), append_time_);
-  for (Duration pause = kConditionPauseMin;; pause = std::min(2 * pause, kConditionPauseMax)) {
-    Pump(MonoTime::min(), State::kLost);
-    if (state() == State::kLost) return LostRefusal(grant_.partition);
-    const TableRow* row = Find(key);
-    if (row == nullptr ? old.has_value() : old != row->value) return ValueConflict();
-    const Offset position = table().next_offset;
-    spec.expected_offset = position;
-    spec.leader_epoch = table().last_epoch;
-    AppendOutcome outcome = Send(spec);
-    if (!IsConflict(outcome)) return outcome;
-    const Error& refusal = std::get<Refused>(outcome).error;
-    int64_t end = 0;
-    if (absl::SimpleAtoi(refusal.Detail("log_end"), &end) && Offset(end) > position) {
-      AwaitTable(Offset(end), Epoch(0), until);
-    } else {
-      AwaitTable(position + 1, Epoch(0), std::min(until, clock_.Now() + pause));
-    }
-    if (clock_.Now() >= until) {
-      return Refused{NotSentError(google::rpc::DEADLINE_EXCEEDED,
-                                  absl::StrCat("the table of ", grant_.partition.ToString(),
-                                               " has not caught up in time: ", refusal.message))};
-    }
-  }
-}
-
-AppendOutcome OwnedShard::Send(AppendSpec spec) {
+  AppendSpec spec{grant_.partition, std::move(records)};
   if (state() == State::kLost) return LostRefusal(grant_.partition);
   const MonoTime until = DeadlineAfter(clock_.Now(), append_time_);
   waits_.Note(MemberWaits::Kind::kAppend, grant_.partition, "an append is not committed",
@@ -197,12 +159,53 @@ AppendOutcome OwnedShard::Send(AppendSpec spec) {
   return outcome;
 }
 
-bool OwnedShard::AwaitTable(Offset end, Epoch epoch, MonoTime until) {
+Result<std::vector<KeyEntry>> OwnedShard::Txn(KeyTxn txn) {
+  if (!fold_.has_value()) {
+    return NotSentError(google::rpc::INVALID_ARGUMENT,
+                        "Shard::Txn and CompareAndSet need LeadOptions::tables and follow");
+  }
+  if (state() == State::kLost) return LostRefusal(grant_.partition).error;
+  v1::TxnRequest request = EncodeTxn(txn);
+  const ProducerIdentity& producer = grant_.producer;
+  if (producer.topic_id.has_value()) request.set_topic_id(*producer.topic_id);
+  v1::TxnRequest::Owner& owner = *request.add_conditions()->mutable_if_owner();
+  owner.set_producer_id(producer.producer_id);
+  owner.set_producer_epoch(producer.epoch);
+  const MonoTime until = DeadlineAfter(clock_.Now(), append_time_);
+  waits_.Note(MemberWaits::Kind::kAppend, grant_.partition, "a Txn is not committed", clock_.Now());
+  const Result<v1::TxnResponse> result =
+      keys_.Write(std::move(request), KeyCalls::Stamper::kClient, {append_time_, on_retry_});
+  waits_.End(MemberWaits::Kind::kAppend, grant_.partition, clock_.Now());
+  if (!result.ok()) return SettleTxn(result.error(), txn.conditions.size(), until);
+  const v1::KeyEntry& last = *result.value().entries().rbegin();
+  if (!AwaitTable(Offset(last.offset() + 1), Epoch(last.leader_epoch()), until)) End(State::kLost);
+  return DecodeTxnResult(result, std::move(txn));
+}
+
+Error OwnedShard::SettleTxn(Error error, size_t fence, MonoTime until) {
+  if (IsConflict(error) && error.Detail("condition") == absl::StrCat(fence)) {
+    End(State::kLost);
+    return AsFenced(std::move(error));
+  }
+  // The next grant fences an attempt that is still on its way.
+  if (!IsRefused(error) || error.reason == v1::ERROR_REASON_TOPIC_REPLACED) End(State::kLost);
+  int64_t end = 0;
+  if (!IsConflict(error) || !absl::SimpleAtoi(error.Detail("log_end"), &end)) return error;
+  if (AwaitTable(Offset(end), std::nullopt, until)) return error;
+  // A conflict would send the function back to the same old rows.
+  if (state() == State::kLost) return LostRefusal(grant_.partition).error;
+  return NotSentError(google::rpc::DEADLINE_EXCEEDED,
+                      absl::StrCat("the table of ", grant_.partition.ToString(),
+                                   " has not caught up in time: ", error.message));
+}
+
+bool OwnedShard::AwaitTable(Offset end, std::optional<Epoch> epoch, MonoTime until) {
   MonoTime late = clock_.Now() + ChannelPool::kProbeAfter;
-  while (table().next_offset < end || table().last_epoch.value_or(epoch) < epoch) {
+  while (table().next_offset < end ||
+         (table().last_epoch.has_value() && table().last_epoch < epoch)) {
     if (state() == State::kLost || clock_.Now() >= until) return false;
     if (clock_.Now() >= late) {
-      on_demand_();
+      on_demand_(epoch.has_value() ? std::nullopt : std::optional(end));
       late = clock_.Now() + ChannelPool::kProbeAfter;
     }
     Pump(std::min(until, late), State::kLost);
@@ -231,7 +234,7 @@ OwnedShard::Events OwnedShard::TakeEvents(MonoTime until, State stop) {
 
 void OwnedShard::Pump(MonoTime until, State stop) {
   Events taken = TakeEvents(until, stop);
-  if (taken.was_full) on_demand_();
+  if (taken.was_full) on_demand_(std::nullopt);
   for (TailEvent& event : taken.events) {
     const Result<bool> handled = fold_->Handle(event);
     if (!handled.ok()) return Fail(handled.error());

@@ -12,12 +12,14 @@
 #include <cstddef>
 #include <deque>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "client/cpp/keys/key_calls.h"
 #include "client/cpp/lead/member_waits.h"
 #include "client/cpp/read/table_fold.h"
 #include "client/lead.h"
@@ -35,8 +37,8 @@ class OwnedShard final : public Shard {
   // `producer` already uses the grant's producer id and epoch. Without a table, the shard keeps no
   // rows. The references must be valid while the function runs.
   OwnedShard(Grant grant, std::optional<TableState> table, Producer& producer,
-             const std::atomic<MonoTime>& lease_end, const Clock& clock, MemberWaits& waits,
-             Duration group_timeout);
+             const std::atomic<MonoTime>& lease_end, const std::shared_ptr<ClientCore>& client,
+             MemberWaits& waits, Duration group_timeout);
 
   MemberWaits& waits() const { return waits_; }
   const Clock& clock() const { return clock_; }
@@ -48,8 +50,10 @@ class OwnedShard final : public Shard {
 
   // Makes the table follow the events of Offer. Must run before the function. `on_demand` is called
   // on the function's thread when the event queue has space again, and while an append waits for
-  // the table.
-  void Follow(const LeadOptions& options, std::function<void()> on_demand);
+  // the table. It gets the awaited offset if a control record may precede that, because a tail does
+  // not report such an offset by itself.
+  using OnDemand = std::function<void(std::optional<Offset> awaited)>;
+  void Follow(const LeadOptions& options, OnDemand on_demand);
   // Queues an event. False is backpressure: offer no more until `on_demand` is called.
   bool Offer(TailEvent event, size_t bytes);
   struct Events {
@@ -82,23 +86,24 @@ class OwnedShard final : public Shard {
   std::set<std::string> AwaitChanges(Duration time_max) override;
   void Fail(Error error) override;
   AppendOutcome Append(std::vector<v1::Record> records) override;
-  AppendOutcome CompareAndSet(std::string key, std::optional<std::string> old,
-                              std::optional<std::string> value,
-                              std::vector<v1::Record> also = {}) override;
+  Result<std::vector<KeyEntry>> Txn(KeyTxn txn) override;
 
  private:
   bool AwaitState(State least, Duration time_max);
   void Apply(Offset offset, std::vector<v1::Record> records);
   // Applies the result of TakeEvents to the table.
   void Pump(MonoTime until, State stop);
-  // Appends, and brings the table up to date after a commit.
-  AppendOutcome Send(AppendSpec spec);
-  // Waits until the table has reached `end` and `epoch`. Returns false after a timeout or a loss.
-  bool AwaitTable(Offset end, Epoch epoch, MonoTime until);
+  // Ends the shard or awaits the table, as the failure of a Txn demands. `fence` is the index of
+  // its `if_owner`. Returns the error for the caller.
+  Error SettleTxn(Error error, size_t fence, MonoTime until);
+  // Waits until the table has reached `end`. `epoch` is given if a write of this shard ends there.
+  // Returns false after a timeout or a loss.
+  bool AwaitTable(Offset end, std::optional<Epoch> epoch, MonoTime until);
 
   const Grant grant_;
   const bool keeps_rows_;
   Producer& producer_;
+  KeyCalls keys_;
   const std::atomic<MonoTime>& lease_end_;
   const Clock& clock_;
   MemberWaits& waits_;
@@ -108,8 +113,9 @@ class OwnedShard final : public Shard {
   TableState table_;
   std::optional<TableFold> fold_;
   std::set<std::string> changed_keys_;
-  std::function<void()> on_demand_;
+  OnDemand on_demand_;
   Duration append_time_ = Duration(0);
+  std::function<void(const RetryNotice&)> on_retry_;
 
   Mutex mutex_;
   CondVar changed_;

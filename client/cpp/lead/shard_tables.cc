@@ -101,11 +101,13 @@ void ShardTables::OnFedEvent(OwnedShard& shard, TailEvent event, size_t bytes) {
   mux_->Suspend(fed.tail);
 }
 
-void ShardTables::NoteDemand(uint32_t partition) {
+void ShardTables::NoteDemand(uint32_t partition, std::optional<Offset> awaited) {
   const auto fed = feeds_.find(partition);
   if (fed == feeds_.end()) return;
   if (std::exchange(fed->second.suspended, false)) {
     mux_->Add(fed->second.tail);
+  } else if (awaited.has_value() && awaited != fed->second.tail->min_offset) {
+    mux_->AwaitOffset(fed->second.tail, *awaited);
   } else {
     mux_->ProbeNode();
   }

@@ -49,8 +49,9 @@ class ShardTables {
   // Tails the log as `rest` says and passes the events to the shard, until EndFeed. The feed pauses
   // while the shard's queue is full. A failure of the tail ends the shard.
   void Feed(const std::shared_ptr<OwnedShard>& shard, const TailSpec& rest);
-  // The shard waits for more events: resumes a paused feed, or else probes the serving node.
-  void NoteDemand(uint32_t partition);
+  // The shard waits for more events: resumes a paused feed, or else probes the serving node. The
+  // feed then reports `awaited`, even if only control records lie on the way.
+  void NoteDemand(uint32_t partition, std::optional<Offset> awaited);
   void EndFeed(uint32_t partition);
   // Drops all tables and feeds. No callback runs afterwards.
   void Stop();

@@ -75,6 +75,7 @@ AppendSpec CompareAndSet(const KeyState& state, std::optional<std::string> value
 bool IsConflict(const AppendOutcome& outcome) {
   const auto* refused = std::get_if<Refused>(&outcome);
   return refused != nullptr && (refused->error.reason == v1::ERROR_REASON_OFFSET_MISMATCH ||
+                                refused->error.reason == v1::ERROR_REASON_CONDITION_FAILED ||
                                 refused->error.reason == v1::ERROR_REASON_FENCED_LEADER_EPOCH);
 }
 

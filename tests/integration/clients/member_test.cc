@@ -5,11 +5,15 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <chrono>
 #include <csignal>
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <mutex>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -18,6 +22,7 @@
 #include "client/consumer.h"
 #include "client/cpp/calls/waiter.h"
 #include "client/get.h"
+#include "client/kv.h"
 #include "client/lead.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
@@ -27,6 +32,7 @@
 namespace quorum::integration {
 namespace {
 
+using client::KV;
 using client::LeadOptions;
 using client::Member;
 using client::Shard;
@@ -52,6 +58,29 @@ class MemberTest : public testing::Test {
   void Put(uint32_t partition, const std::string& key, const std::string& value = "x") {
     EXPECT_TRUE(std::holds_alternative<client::Committed>(
         producer_->AppendAndWait({{"jobs", partition}, {client::RecordOf(key, value)}})));
+  }
+
+  // Runs the function for the only shard of a new topic of keys, and waits for its return.
+  void OwnKeys(client::TopicConfig config, const std::function<void(Shard&, const KV&)>& work) {
+    config.insert({{"cleanup.policy", "compact"}, {"key.partitioner", "murmur2"}});
+    ASSERT_TRUE(client::Admin(*client_).CreateTopic({"keys", 1, 1, std::move(config)}).ok());
+    LeadOptions options;
+    options.follow = true;
+    Waiter<bool> done;
+    std::once_flag once;
+    const Member member(*client_, "keys", options, [&](Shard& shard) {
+      std::call_once(once, [&] {
+        work(shard, KV(*client_, "keys"));
+        done.Give(true);
+      });
+    });
+    done.Take();
+  }
+
+  // Binds a producer, which appends a control record.
+  void Bind(const std::string& name) {
+    client::Producer named(*client_, {name});
+    ASSERT_TRUE(named.Init({"keys", 0}).ok());
   }
 
   // How often each key is in the log.
@@ -116,26 +145,38 @@ TEST_F(MemberTest, BusyShard_DelaysNoOtherTable_AndMissesNoRecord) {
 }
 
 TEST_F(MemberTest, CompareAndSet_InABusyPartition_ConflictsOnlyOnItsOwnKey) {
-  LeadOptions options;
-  options.follow = true;
-  Waiter<bool> done;
-  Member member(*client_, "jobs", options, [&](Shard& shard) {
-    if (shard.grant().partition.index != 0) return;
+  OwnKeys({}, [this](Shard& shard, const KV& kv) {
     std::optional<std::string> old;
     for (int round = 0; round < 20; ++round) {
-      producer_->Append({{"jobs", 0}, {client::RecordOf("other", "x")}},
+      producer_->Append({{"keys", 0}, {client::RecordOf("other", "x")}},
                         [](const client::AppendOutcome&) {});
-      const std::string value = absl::StrCat(round);
-      EXPECT_TRUE(std::holds_alternative<client::Committed>(shard.CompareAndSet("k", old, value)));
+      const std::string value(static_cast<size_t>(round), 'v');
+      EXPECT_TRUE(std::holds_alternative<client::Committed>(
+          shard.CompareAndSet("k", old, value, {client::RecordOf("other", "mine")})));
       old = value;
     }
-    Put(0, "k", "foreign");
+    ASSERT_TRUE(kv.Put("k", "foreign").ok());
+    // No tail shows this record, although the conflict names the offset after it.
+    Bind("bystander");
     EXPECT_TRUE(client::IsConflict(shard.CompareAndSet("k", old, "lost update")));
+    EXPECT_EQ(shard.Find("k")->value, "foreign");
     EXPECT_TRUE(std::holds_alternative<client::Committed>(
         shard.CompareAndSet("k", "foreign", std::nullopt)));
-    done.Give(shard.Find("k") == nullptr);
+    EXPECT_EQ(shard.Find("k"), nullptr);
   });
-  EXPECT_TRUE(done.Take());
+}
+
+TEST_F(MemberTest, Txn_WritesLeasesUntilTheOwnerIsReplaced) {
+  OwnKeys({{"key.leases", "true"}}, [this](Shard& shard, const KV& kv) {
+    EXPECT_TRUE(shard.Txn({{}, {{"parent", "p"}, {"child", "c", std::chrono::hours(1)}}}).ok());
+    EXPECT_NE(shard.Find("child"), nullptr);
+    Bind("lead");
+    const auto stale = shard.Txn({{}, {{"stale", "v"}}});
+    ASSERT_FALSE(stale.ok());
+    EXPECT_TRUE(client::IsRefused(stale.error()) && !client::IsConflict(stale.error()));
+    EXPECT_EQ(shard.state(), Shard::State::kLost);
+    EXPECT_FALSE(kv.Get("stale").value().has_value());
+  });
 }
 
 TEST_F(MemberTest, AddedPartition_BecomesAShardWithoutARestart) {
