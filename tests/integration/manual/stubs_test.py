@@ -49,13 +49,12 @@ class StubsTest(unittest.TestCase):
         self.bash("./dev ctl lag payments --group=audit --max-age=0")
 
     def test_the_compare_and_set_is_conditional_and_fenced(self) -> None:
-        self.bash('call LogService/Append <<<"$append"', '"duplicate": true')
-        later = "jq '.producer.baseSequence = 1' <<<\"$append\" | call LogService/Append || true"
-        self.bash(later, "OFFSET_MISMATCH")
+        again = 'call KeyService/Txn <<<"$txn" || true'
+        self.bash(again, '"condition": "0"')
         self.bash(f"""
-            jq '{{topic, partition, name: "by-hand"}}' <<<"$append" | call LogService/InitProducer
-            {later}
-        """, "PRODUCER_FENCED")
+            jq '{{topic, partition: 0, name: "by-hand"}}' <<<"$txn" | call LogService/InitProducer
+            {again}
+        """, '"condition": "1"')
 
 
 if __name__ == "__main__":
