@@ -139,7 +139,7 @@ func (w *Writer) sendAhead() {
 		before := v.newest.entry
 		f := &flight{appends: w.popBatch()}
 		w.stampFlight(f, before.Producer.GetProducerId(), before.Producer.GetProducerEpoch(),
-			before.Producer.GetBaseSequence()+int64(len(before.Records)))
+			before.Producer.GetBaseSequence()+v.newest.records)
 		f.try.timeout = attemptTimeUntil(f.deadline(), limit)
 		f.early = g.post(f.try)
 		v.followers, v.newest, v.bytes = append(v.followers, f), f.early, v.bytes+f.try.bytes

@@ -135,7 +135,7 @@ func (s *windowScene) expect(contents, outcomes string) {
 	for _, p := range s.pending {
 		select {
 		case <-p.Done():
-			got += outcomeLetter(p.err)
+			got += outcomeLetter(errorIn(p.outcome()))
 		default:
 			got += "."
 		}
@@ -230,7 +230,7 @@ func TestStopAtFailureRefusesTheFollowers(t *testing.T) {
 		s.answer("b", oversized)
 		s.arrive("c", "d", "e", "f")
 		s.expect("a", "crrrrr")
-		expectError(s.T, s.pending[2].err, ErrEnded)
+		expectError(s.T, errorIn(s.pending[2].outcome()), ErrEnded)
 	})
 }
 
@@ -351,7 +351,7 @@ func TestNumberedAppendsKeepTheirOrderThroughFaults(t *testing.T) {
 			expectEqual(t, slices.IsSorted(log.contents), true)
 			expectEqual(t, len(slices.Compact(slices.Clone(log.contents))), len(log.contents))
 			for i, p := range pending {
-				outcome := outcomeLetter(p.err)
+				outcome := outcomeLetter(errorIn(p.outcome()))
 				if slices.Contains(log.contents, fmt.Sprintf("%03d", i)) != (outcome == "c") && outcome != "u" {
 					t.Errorf("seed %d: the log contradicts the outcome %s of %d", seed, outcome, i)
 				}

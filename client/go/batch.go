@@ -6,6 +6,7 @@ package quorum
 // decides the oldest batch of a writer, and ahead.go sends those that follow it.
 
 import (
+	"bytes"
 	"context"
 	"math"
 	"slices"
@@ -94,7 +95,7 @@ func (w *Writer) take() *flight {
 func (w *Writer) popBatch() []*Pending {
 	count, bytes, records := 0, 0, 0
 	for _, p := range w.queue {
-		bytes, records = bytes+p.bytes, records+len(p.records)
+		bytes, records = bytes+p.bytes, records+p.count
 		full := bytes > w.buffer.options.BatchBytes || records > batchRecordsMax
 		if count > 0 && (full || p.apart || w.queue[0].apart) {
 			break
@@ -124,16 +125,35 @@ func bytesOf(appends []*Pending) (bytes int) {
 }
 
 func (w *Writer) stampFlight(f *flight, id int64, epoch int32, sequence int64) {
-	first := f.appends[0]
+	condition := orZero(f.appends[0].condition)
 	entry := &pb.AppendBatchRequest_Partition{
-		Partition: &w.at.index, ExpectedOffset: first.expected, SameKeys: first.sameKeys,
-		LeaderEpoch: first.leaderEpoch, Producer: &pb.ProducerStamp{
+		Partition: &w.at.index, ExpectedOffset: condition.offset, SameKeys: condition.sameKeys,
+		LeaderEpoch: condition.leaderEpoch, Producer: &pb.ProducerStamp{
 			ProducerId: &id, ProducerEpoch: &epoch, BaseSequence: &sequence}}
-	for _, p := range f.appends {
-		entry.Records = append(entry.Records, p.records...)
-	}
+	// Protobuf sends unknown fields as they are.
+	entry.ProtoReflect().SetUnknown(joinRecords(f.appends))
 	f.try = attempt{at: w.at, topicID: w.topicID, entry: entry, bytes: bytesOf(f.appends)}
+	for _, p := range f.appends {
+		f.try.records += int64(p.count)
+	}
 	f.sentAt = time.Now()
+}
+
+// joinRecords also moves each append's records into the result, so that they take memory only once.
+func joinRecords(appends []*Pending) []byte {
+	if len(appends) == 1 {
+		return appends[0].records
+	}
+	parts := make([][]byte, len(appends))
+	for i, p := range appends {
+		parts[i] = p.records
+	}
+	joined := bytes.Join(parts, nil)
+	rest := joined
+	for _, p := range appends {
+		p.records, rest = rest[:len(p.records)], rest[len(p.records):]
+	}
+	return joined
 }
 
 // write decides the appends of a batch. If it puts them back into the queue instead, for another
@@ -152,9 +172,9 @@ func (w *Writer) write(ctx context.Context, f *flight) *Error {
 	entry := f.try.entry
 	committed, failure, indeterminate := w.deliver(ctx, f)
 	if failure == nil {
-		w.stamp.sequence += int64(len(entry.Records))
+		w.stamp.sequence += f.try.records
 		if w.onCommit != nil {
-			w.onCommit(entry.Records, committed)
+			w.onCommit(entry.ProtoReflect().GetUnknown(), committed)
 		}
 		w.commit(f, committed)
 		return nil
@@ -343,10 +363,10 @@ func (w *Writer) commit(f *flight, answer *pb.AppendBatchResponse_Committed) {
 		w.window.noteCommit(f, answer.GetLeaderId())
 	}
 	w.lastFailure, w.concurrent = nil, len(f.appends)+len(w.queue) > 1
-	next := Position{w.topicID, answer.GetBaseOffset(), answer.GetLeaderEpoch()}
+	offset := answer.GetBaseOffset()
 	for _, p := range f.appends {
-		first := next.Offset
-		next.Offset += int64(len(p.records))
-		w.buffer.settle(p, Committed{w.at.topic, w.at.index, first, next}, nil)
+		p.offset, p.epoch = offset, answer.GetLeaderEpoch()
+		offset += int64(p.count)
 	}
+	w.buffer.settle(f.appends, nil)
 }

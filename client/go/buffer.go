@@ -3,13 +3,11 @@ package quorum
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"golang.org/x/sync/semaphore"
 )
 
@@ -26,30 +24,52 @@ type Committed struct {
 // Pending is an append whose outcome may still be open.
 type Pending struct {
 	writer *Writer
-	// Closed when the result is set.
-	done      chan struct{}
-	committed Committed
-	err       error
+	// The neighbours among the buffer's open appends. Its mutex guards them, and the channel.
+	older, newer *Pending
+	// Nil until somebody waits. Closed when the append is settled.
+	done chan struct{}
+	// The outcome, which is valid once the append is settled.
+	offset, epoch int64
+	failure       *Error
 
-	records  []*pb.Record
-	bytes    int
-	deadline time.Time
-	// The condition, as in AppendRequest.
-	expected, leaderEpoch *int64
-	sameKeys              bool
+	// The encoded records, their number, and an upper limit of their size in a request.
+	records      []byte
+	count, bytes int
+	deadline     time.Time
+	// May be nil.
+	condition *appendCondition
 	// The part of the buffer that the append holds.
-	share int64
-	// Whether Flush must report a failure.
-	async bool
+	share   int64
+	settled atomic.Bool
 	// Whether the program has asked for the outcome.
 	awaited atomic.Bool
+	// Whether Flush must report a failure.
+	async bool
 	// Whether it needs a batch of its own.
 	apart bool
+}
+
+// appendCondition has the fields of AppendRequest.
+type appendCondition struct {
+	offset, leaderEpoch *int64
+	sameKeys            bool
 }
 
 // Done returns a channel that is closed when the append has its outcome.
 func (p *Pending) Done() <-chan struct{} {
 	p.awaited.Store(true)
+	return p.channel()
+}
+
+func (p *Pending) channel() <-chan struct{} {
+	p.writer.buffer.mutex.Lock()
+	defer p.writer.buffer.mutex.Unlock()
+	if p.done == nil {
+		p.done = make(chan struct{})
+		if p.settled.Load() {
+			close(p.done)
+		}
+	}
 	return p.done
 }
 
@@ -60,21 +80,27 @@ func (p *Pending) Wait(ctx context.Context) (Committed, error) {
 		return Committed{}, p.writer.describe(interrupted(ctx, nil).with(ErrUnknown))
 	}
 	p.awaited.Store(true)
-	return p.committed, p.err
+	return p.outcome()
 }
 
 // await reports whether the append has its outcome.
 func (p *Pending) await(ctx context.Context) bool {
-	select {
-	case <-p.done:
-	case <-ctx.Done():
+	if !p.settled.Load() {
+		select {
+		case <-p.channel():
+		case <-ctx.Done():
+		}
 	}
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
+	return p.settled.Load()
+}
+
+func (p *Pending) outcome() (Committed, error) {
+	if p.failure != nil {
+		return Committed{}, p.failure
 	}
+	w := p.writer
+	next := Position{w.topicID, p.offset + int64(p.count), p.epoch}
+	return Committed{w.at.topic, w.at.index, p.offset, next}, nil
 }
 
 // buffer holds the appends without an outcome, for any number of writers.
@@ -91,8 +117,9 @@ type buffer struct {
 	firstSend sync.Once
 
 	// Also guards the queues of the writers.
-	mutex  sync.Mutex
-	open   map[*Pending]struct{}
+	mutex sync.Mutex
+	// The newest of the appends without an outcome, or nil.
+	newest *Pending
 	closed bool
 	// The gravest failure of a Send that no Flush has returned.
 	unreported error
@@ -103,7 +130,7 @@ type buffer struct {
 }
 
 func newBuffer(c *Client, options ProducerOptions) *buffer {
-	b := &buffer{client: c, options: options, open: map[*Pending]struct{}{},
+	b := &buffer{client: c, options: options,
 		budget: semaphore.NewWeighted(int64(options.BufferBytes))}
 	b.life, b.end = context.WithCancelCause(c.life)
 	return b
@@ -123,15 +150,8 @@ func (b *buffer) enlist() {
 	}
 }
 
-// memory adds the objects around the append, its records and their headers to its bytes.
-func (p *Pending) memory() int {
-	const perAppend, perRecord, perHeader = 352, 160, 112
-	bytes := p.bytes + perAppend
-	for _, record := range p.records {
-		bytes += perRecord + perHeader*len(record.Headers)
-	}
-	return bytes
-}
+// memory adds the append's own object, and what the allocator rounds up.
+func (p *Pending) memory() int { return 192 + p.bytes + p.bytes/8 }
 
 // reserve waits until the buffer has room for the append.
 func (b *buffer) reserve(ctx context.Context, p *Pending) *Error {
@@ -157,19 +177,50 @@ func (b *buffer) reserve(ctx context.Context, p *Pending) *Error {
 	return nil
 }
 
-// settle gives an append its outcome. The caller holds the mutex.
-func (b *buffer) settle(p *Pending, committed Committed, err error) {
-	p.committed, p.err, p.records = committed, err, nil
-	if p.async && err != nil {
-		b.unreported = graver(b.unreported, err)
-		if b.unheard = append(b.unheard, p); len(b.unheard) == 1 {
-			b.client.unheard.Store(b, nil)
-			time.AfterFunc(unheardDelay, b.logUnheard)
+// The callers of the next three hold the mutex.
+
+func (b *buffer) addOpen(p *Pending) {
+	if p.older, b.newest = b.newest, p; p.older != nil {
+		p.older.newer = p
+	}
+}
+
+// removeOpen also takes an append that was never added.
+func (b *buffer) removeOpen(p *Pending) {
+	if p.older != nil {
+		p.older.newer = p.newer
+	}
+	if p.newer != nil {
+		p.newer.older = p.older
+	} else if b.newest == p {
+		b.newest = p.older
+	}
+	p.older, p.newer = nil, nil
+}
+
+// settle gives appends their outcome. Without a failure, they have their offsets already.
+func (b *buffer) settle(appends []*Pending, failure *Error) {
+	var shares int64
+	for _, p := range appends {
+		shares += p.share
+	}
+	// A sender that waits for room wakes once for each batch.
+	b.budget.Release(shares)
+	for _, p := range appends {
+		p.failure, p.records = failure, nil
+		if p.async && failure != nil {
+			b.unreported = graver(b.unreported, failure)
+			if b.unheard = append(b.unheard, p); len(b.unheard) == 1 {
+				b.client.unheard.Store(b, nil)
+				time.AfterFunc(unheardDelay, b.logUnheard)
+			}
+		}
+		b.removeOpen(p)
+		p.settled.Store(true)
+		if p.done != nil {
+			close(p.done)
 		}
 	}
-	delete(b.open, p)
-	b.budget.Release(p.share)
-	close(p.done)
 }
 
 // The time that a program has to ask for a failed Send. It also limits the rate of the log.
@@ -185,7 +236,7 @@ func (b *buffer) logUnheard() {
 	b.mutex.Unlock()
 	if len(unheard) > 0 && !flushing {
 		b.client.logger().Error("quorum: a Send has failed, and nobody awaits it",
-			"sends", len(unheard), "error", unheard[0].err)
+			"sends", len(unheard), "error", unheard[0].failure)
 	}
 }
 
@@ -217,10 +268,14 @@ func (b *buffer) flush(ctx context.Context) error { return b.report(ctx, b.await
 
 func (b *buffer) close(ctx context.Context) error { return b.report(ctx, b.drain) }
 
-func (b *buffer) openAppends() []*Pending {
+// openAppends begins with the newest. After a wait for that one, the others rarely need any.
+func (b *buffer) openAppends() (open []*Pending) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	return slices.Collect(maps.Keys(b.open))
+	for p := b.newest; p != nil; p = p.older {
+		open = append(open, p)
+	}
+	return open
 }
 
 func (b *buffer) awaitOpen(ctx context.Context) error {
@@ -229,9 +284,9 @@ func (b *buffer) awaitOpen(ctx context.Context) error {
 		if !p.await(ctx) {
 			return interrupted(ctx, nil).with(ErrUnknown).during("flush")
 		}
-		if p.async && p.err != nil {
+		if p.async && p.failure != nil {
 			// A Flush in another goroutine may take the first failure.
-			failed = graver(failed, p.err)
+			failed = graver(p.failure, failed)
 		}
 	}
 	b.mutex.Lock()

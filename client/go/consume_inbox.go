@@ -47,6 +47,8 @@ type inbox struct {
 	bytes   int
 	// The part of these that the current message has brought.
 	newRecords, newBytes int
+	// The records of the message before, which are a guess for those of this one.
+	lastRecords int
 	// The position before the first record, nil until it is known; and where the next feed starts.
 	first *Position
 	last  Position
@@ -86,8 +88,7 @@ func (in *inbox) take(limit int) (entries []Entry, first *Position, _ *Error) {
 	for ; count < min(limit, len(in.entries)) && bytes < consumeBatchBytes; count++ {
 		bytes += in.entries[count].size()
 	}
-	entries = slices.Clone(in.entries[:count])
-	clear(in.entries[:count])
+	entries = slices.Clip(in.entries[:count])
 	in.entries, in.bytes = in.entries[count:], in.bytes-bytes
 	if len(in.entries) == 0 {
 		in.entries = nil
@@ -135,6 +136,9 @@ func (in *inbox) entry(entry Entry) error {
 	}
 	if in.end != nil && entry.Offset >= in.end.Offset {
 		return errAtEnd
+	}
+	if in.newRecords == 0 {
+		in.entries = slices.Grow(in.entries, in.lastRecords)
 	}
 	bytes := entry.size()
 	in.entries, in.bytes, in.last = append(in.entries, entry), in.bytes+bytes, entry.Next
@@ -185,7 +189,8 @@ func (in *inbox) messageEnd() error {
 	defer in.mutex.Unlock()
 	defer in.signal()
 	full := in.newRecords > 0 && in.isFull(in.newRecords, in.newBytes)
-	if in.newRecords, in.newBytes = 0, 0; full {
+	in.lastRecords, in.newRecords, in.newBytes = in.newRecords, 0, 0
+	if full {
 		return errInboxFull
 	}
 	return nil

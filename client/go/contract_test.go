@@ -180,7 +180,7 @@ func TestATableShowsWholeBatches(t *testing.T) {
 				OnChange: func(key string, _ []byte) { views.add(key, rowsOf(table)) }})
 			from := newCursor(FromOffset(0))
 			for _, message := range c.messages {
-				err := from.accept(message, table)
+				err := from.accept(received(message), table)
 				if errors.Is(err, ErrTableFull) != (name == "too large") {
 					t.Errorf("got %v", err)
 				}

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"cmp"
+	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 )
@@ -19,7 +20,7 @@ type reader interface {
 }
 
 // cursor turns the messages of any number of streams into one sequence without a gap or a repeat.
-// It makes no call itself.
+// It makes no call itself, and takes messages as tailCodec has read them.
 type cursor struct {
 	start Start
 	// Whether the reader can use positions among restored records.
@@ -167,12 +168,15 @@ func (c *cursor) closeBatch(to reader) error {
 // acceptOwn takes a batch that this process has committed, without waiting for the stream. The
 // stream's copy is dropped later, like any repeat. The batch must follow the position directly, and
 // in the same epoch: only that proves that no recovery has replaced the records before it.
-func (c *cursor) acceptOwn(records []*pb.Record, offset, epoch int64, to reader) error {
+func (c *cursor) acceptOwn(records []byte, offset, epoch int64, to reader) error {
 	if !c.placed || c.snapshotEnd != nil || c.open != nil ||
 		c.next.Offset != offset || c.next.LastEpoch != epoch || epoch == 0 {
 		return nil
 	}
-	batch := &pb.RecordBatch{BaseOffset: &offset, LeaderEpoch: &epoch, Records: records}
+	batch := &pb.RecordBatch{BaseOffset: &offset, LeaderEpoch: &epoch}
+	if err := unmarshalBatch(records, batch, tagAppended); err != nil {
+		return err
+	}
 	if err := c.acceptBatch(batch, true, to); err != nil {
 		return err
 	}
@@ -198,27 +202,47 @@ func (c *cursor) acceptBatch(batch *pb.RecordBatch, ends bool, to reader) error 
 		}
 	}
 	c.batchEpoch = header.epoch
-	for i, record := range batch.Records {
-		offset := batch.GetBaseOffset() + int64(*cmp.Or(record.OffsetDelta, new(uint32(i))))
-		entry := Entry{Record: recordOf(record, batch), Offset: offset,
-			Next: Position{TopicID: c.next.TopicID}}
-		if c.snapshotEnd == nil {
-			if c.placed && offset < c.next.Offset || c.end != nil && offset >= *c.end {
+	base, batchTime, index := batch.GetBaseOffset(), time.UnixMilli(header.time), uint32(0)
+	for _, chunk := range batch.Records {
+		for data := chunk.Value; len(data) > 0; index++ {
+			// The codec has checked the bounds of each record.
+			_, _, record, size := firstField(data)
+			data = data[size:]
+			entry, delta := Entry{Record: Record{Time: batchTime}}, index
+			if err := entry.decode(record, &delta); err != nil {
+				return err
+			}
+			entry.Offset = base + int64(delta)
+			if !c.place(&entry, &header) {
 				continue
 			}
-			c.advance(new(offset+1), header.epoch)
-			c.delivered, entry.Next, c.open = c.next, c.next, &header
-		} else if c.restored {
-			entry.Next.Offset, entry.Next.LastEpoch = offset+1, header.epoch
-		}
-		if err := to.entry(entry); err != nil {
-			return err
+			if err := to.entry(entry); err != nil {
+				return err
+			}
 		}
 	}
 	if !ends {
 		return nil
 	}
 	return c.closeBatch(to)
+}
+
+// place moves behind an entry, and gives it that position. It returns false for a repeat, and for
+// an entry behind the end.
+func (c *cursor) place(entry *Entry, header *batchHeader) bool {
+	offset := entry.Offset
+	entry.Next.TopicID = c.next.TopicID
+	switch {
+	case c.snapshotEnd != nil && c.restored:
+		entry.Next.Offset, entry.Next.LastEpoch = offset+1, header.epoch
+	case c.snapshotEnd != nil:
+	case c.placed && offset < c.next.Offset || c.end != nil && offset >= *c.end:
+		return false
+	default:
+		c.next.Offset, c.next.LastEpoch, c.placed = offset+1, header.epoch, true
+		c.delivered, entry.Next, c.open = c.next, c.next, header
+	}
+	return true
 }
 
 func (c *cursor) acceptReset(message *pb.TailResponse_Reset, epoch int64, to reader) error {

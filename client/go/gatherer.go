@@ -40,6 +40,7 @@ type attempt struct {
 	at      partitionName
 	topicID uint64
 	entry   *pb.AppendBatchRequest_Partition
+	records int64
 	bytes   int
 	timeout time.Duration
 	// The link of the last failure, which a call of its own takes last. May be nil.

@@ -141,8 +141,8 @@ func (p *Producer) appendIfUnchanged(
 		return Committed{}, failure.with(ErrRefused).during("compare-and-set in " + p.topic)
 	}
 	w := p.Partition(state.Partition)
-	return w.finish(ctx, w.enqueue(ctx, &Pending{expected: &state.Next.Offset, sameKeys: true,
-		leaderEpoch: unlessZero(state.Next.LastEpoch), apart: true}, records))
+	unchanged := &appendCondition{&state.Next.Offset, unlessZero(state.Next.LastEpoch), true}
+	return w.finish(ctx, w.enqueue(ctx, &Pending{condition: unchanged, apart: true}, records))
 }
 
 func (p *Producer) checkUpdate(state KeyState, records []Record) *Error {

@@ -149,7 +149,7 @@ func (m *member) onGrant(grant *pb.LeadResponse_Grant_Partition) {
 	shard.life, shard.end = context.WithCancelCause(m.values)
 	shard.writer.onEnd, shard.writer.belongsToShard = shard.end, true
 	if f := s.feed; s.table != nil {
-		shard.writer.onCommit = func(records []*pb.Record, at *pb.AppendBatchResponse_Committed) {
+		shard.writer.onCommit = func(records []byte, at *pb.AppendBatchResponse_Committed) {
 			m.tables.offer(f, records, at)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -83,7 +84,12 @@ func newMultiplexer(c *Client) *multiplexer {
 	m := &multiplexer{client: c, tasks: newMailbox[func()](), waiting: map[*feed]time.Time{}}
 	m.first.open, m.spare.open = map[uint64]*feed{}, map[uint64]*feed{}
 	m.first.behind, m.spare.behind = map[uint64]bool{}, map[uint64]bool{}
-	m.streams.call, m.streams.nodes, m.streams.heartbeat = c.log.TailMany, c.nodes, manyHeartbeat
+	m.streams.nodes, m.streams.heartbeat = c.nodes, manyHeartbeat
+	m.streams.call = func(
+		ctx context.Context, options ...grpc.CallOption,
+	) (pb.LogService_TailManyClient, error) {
+		return c.log.TailMany(ctx, append(options, withTailCodec)...)
+	}
 	m.streams.arrivals = make(chan arrival[pb.TailManyRequest, pb.TailManyResponse])
 	return m
 }
@@ -97,7 +103,7 @@ func (m *multiplexer) add(f *feed, pause time.Duration) {
 }
 
 // offer gives the reader a batch that this process has committed. The cursor may ignore it.
-func (m *multiplexer) offer(f *feed, records []*pb.Record, at *pb.AppendBatchResponse_Committed) {
+func (m *multiplexer) offer(f *feed, records []byte, at *pb.AppendBatchResponse_Committed) {
 	m.tasks.post(func() {
 		if f.lane == nil {
 			return

@@ -1,11 +1,6 @@
 package quorum
 
-import (
-	"bytes"
-	"time"
-
-	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
-)
+import "time"
 
 // Record is one entry of a log. Nil and empty are different in all its slices of bytes.
 type Record struct {
@@ -22,27 +17,4 @@ type Record struct {
 type Header struct {
 	Name  string
 	Value []byte
-}
-
-// message copies the bytes, so that the caller may use its buffers again.
-func (r Record) message() *pb.Record {
-	message := &pb.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
-	for _, h := range r.Headers {
-		message.Headers = append(message.Headers, &pb.Header{Name: h.Name, Value: bytes.Clone(h.Value)})
-	}
-	if !r.Time.IsZero() {
-		message.TimestampMs = new(r.Time.UnixMilli())
-	}
-	return message
-}
-
-func recordOf(message *pb.Record, batch *pb.RecordBatch) Record {
-	r := Record{Key: message.Key, Value: message.Value, Time: time.UnixMilli(batch.BaseTimestampMs)}
-	for _, h := range message.Headers {
-		r.Headers = append(r.Headers, Header{h.Name, h.Value})
-	}
-	if message.TimestampMs != nil {
-		r.Time = time.UnixMilli(*message.TimestampMs)
-	}
-	return r
 }

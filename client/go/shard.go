@@ -72,7 +72,7 @@ func (s *Shard) Append(ctx context.Context, records ...Record) (Committed, error
 
 // AppendIf is [Writer.AppendIf].
 func (s *Shard) AppendIf(ctx context.Context, offset int64, records ...Record) (Committed, error) {
-	return s.append(ctx, &Pending{expected: &offset, apart: true}, records...)
+	return s.append(ctx, pendingIfAt(offset), records...)
 }
 
 // Put is [Writer.Put]. It overwrites what other writers, such as a [KV], have written to the key,

@@ -157,12 +157,13 @@ func (s *Shard) awaitConflict(ctx context.Context, conflict *Error) *Error {
 // offer gives the table the records of a Txn, so that it need not wait for its stream.
 func (s *Shard) offer(entries []KeyEntry) {
 	first := entries[0].Token
-	var records []*pb.Record
+	var records []byte
 	for i, entry := range entries {
 		if entry.Token != (Token{first.Epoch, first.Offset + int64(i)}) {
 			return
 		}
-		records = append(records, Record{Key: []byte(entry.Key), Value: entry.Value}.message())
+		record := Record{Key: []byte(entry.Key), Value: entry.Value}
+		records = record.appendTo(records)
 	}
 	s.writer.onCommit(records,
 		&pb.AppendBatchResponse_Committed{BaseOffset: &first.Offset, LeaderEpoch: &first.Epoch})

@@ -229,6 +229,10 @@ func (t *Table) entry(entry Entry) error {
 	if entry.Key == nil || t.options.Keep != nil && !t.options.Keep(key) {
 		return nil
 	}
+	if len(entry.Value) < chunkBytes || len(entry.Headers) > 0 {
+		// A row that pinned its chunk would take more memory than BytesMax counts.
+		entry.Value = bytes.Clone(entry.Value)
+	}
 	if t.loading == nil {
 		t.batch, t.batchTop = append(t.batch, rowChange{key: key, value: entry.Value}), entry.Next
 		return nil

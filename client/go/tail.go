@@ -221,7 +221,7 @@ func (s *streams) read(ctx context.Context) (failure *Error) {
 		}
 	}()
 	r.require(0, s.heartbeat+heartbeatDelayMax)
-	stream, err := s.client.log.Tail(r.ctx, request)
+	stream, err := s.client.log.Tail(r.ctx, request, withTailCodec)
 	if err != nil {
 		return errorOf(r.statusOf(err))
 	}

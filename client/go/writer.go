@@ -8,7 +8,6 @@ import (
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/protobuf/proto"
 )
 
 const (
@@ -42,8 +41,8 @@ type Writer struct {
 	onEnd func(error)
 	// Whether its token has worked for a member, so that a new signing key is worth waiting for.
 	belongsToShard bool
-	// Called with each committed batch, before its appends return. May be nil.
-	onCommit func([]*pb.Record, *pb.AppendBatchResponse_Committed)
+	// Called with the records of each committed batch, before its appends return. May be nil.
+	onCommit func([]byte, *pb.AppendBatchResponse_Committed)
 
 	// The buffer's mutex guards these.
 	queue      []*Pending
@@ -90,7 +89,11 @@ func (w *Writer) Append(ctx context.Context, records ...Record) (Committed, erro
 // client at or above it. Otherwise it fails with [ErrOffsetMismatch]. Name the offset of the
 // [Position] behind the last record that you have read.
 func (w *Writer) AppendIf(ctx context.Context, offset int64, records ...Record) (Committed, error) {
-	return w.finish(ctx, w.enqueue(ctx, &Pending{expected: &offset, apart: true}, records))
+	return w.finish(ctx, w.enqueue(ctx, pendingIfAt(offset), records))
+}
+
+func pendingIfAt(offset int64) *Pending {
+	return &Pending{condition: &appendCondition{offset: &offset}, apart: true}
 }
 
 // Put appends a record that sets the value of a key. Nil counts as an empty value.
@@ -112,7 +115,7 @@ func (w *Writer) Delete(ctx context.Context, key string) (Committed, error) {
 
 func (w *Writer) enqueue(ctx context.Context, p *Pending, records []Record) *Pending {
 	b := w.buffer
-	p.writer, p.done, p.deadline = w, make(chan struct{}), time.Now().Add(b.options.Timeout)
+	p.writer, p.deadline = w, time.Now().Add(b.options.Timeout)
 	failure := p.fill(records)
 	if failure == nil {
 		failure = b.reserve(ctx, p)
@@ -131,12 +134,12 @@ func (w *Writer) enqueue(ctx context.Context, p *Pending, records []Record) *Pen
 	if failure != nil {
 		failure = w.describe(failure.with(ErrRefused))
 		// The appends of the queue are older, so they go on. A closed writer refuses later ones anyway.
-		if b.settle(p, Committed{}, failure); !b.closed && w.endsAt(p, failure) {
+		if b.settle([]*Pending{p}, failure); !b.closed && w.endsAt(p) {
 			w.end(failure)
 		}
 		return p
 	}
-	b.open[p] = struct{}{}
+	b.addOpen(p)
 	w.queue, w.queueBytes = append(w.queue, p), w.queueBytes+p.bytes
 	w.sendAhead()
 	return p
@@ -173,12 +176,14 @@ func (p *Pending) fill(records []Record) *Error {
 		if slices.ContainsFunc(record.Headers, func(h Header) bool { return !utf8.ValidString(h.Name) }) {
 			return invalid("a header name is not UTF-8")
 		}
-		message := record.message()
-		p.records = append(p.records, message)
-		if p.bytes += proto.Size(message) + recordFraming; p.bytes > appendBytesMax {
+		if p.bytes += record.encodedSize() + recordFraming; p.bytes > appendBytesMax {
 			return &Error{Code: codes.InvalidArgument, Reason: "RECORD_TOO_LARGE",
 				Message: "the append exceeds the 16 MiB request limit"}
 		}
+	}
+	p.count, p.records = len(records), make([]byte, 0, p.bytes)
+	for i := range records {
+		p.records = records[i].appendTo(p.records)
 	}
 	return nil
 }
@@ -186,12 +191,12 @@ func (p *Pending) fill(records []Record) *Error {
 // finish waits for the outcome. If the context ends, it takes the append back if it still can.
 func (w *Writer) finish(ctx context.Context, p *Pending) (Committed, error) {
 	if p.await(ctx) {
-		return p.committed, p.err
+		return p.outcome()
 	}
 	if failure := w.withdraw(ctx, p); failure != nil {
 		return Committed{}, failure
 	}
-	return p.committed, p.err
+	return p.outcome()
 }
 
 // withdraw refuses an append that is still in the queue, because the context has ended. It returns
@@ -203,7 +208,7 @@ func (w *Writer) withdraw(ctx context.Context, p *Pending) *Error {
 	if i := slices.Index(w.queue, p); i >= 0 {
 		w.queue, w.queueBytes = slices.Delete(w.queue, i, i+1), w.queueBytes-p.bytes
 		w.fail([]*Pending{p}, failure.with(ErrRefused))
-	} else if _, open := w.buffer.open[p]; open {
+	} else if !p.settled.Load() {
 		return w.describe(failure.with(ErrUnknown))
 	}
 	return nil
@@ -215,19 +220,16 @@ func (w *Writer) describe(failure *Error) *Error {
 
 // fail decides appends that are not in the queue. The caller holds the mutex.
 func (w *Writer) fail(appends []*Pending, failure *Error) {
-	failure, ends := w.describe(failure), false
-	for _, p := range appends {
-		w.buffer.settle(p, Committed{}, failure)
-		ends = ends || w.endsAt(p, failure)
-	}
-	if ends {
+	failure = w.describe(failure)
+	w.buffer.settle(appends, failure)
+	if slices.ContainsFunc(appends, w.endsAt) {
 		w.stop(failure)
 	}
 }
 
 // endsAt reports whether no append may commit behind this failed one. After the buffer's life none
 // can, and each must fail with the cause of that end.
-func (w *Writer) endsAt(p *Pending, failure *Error) bool {
+func (w *Writer) endsAt(p *Pending) bool {
 	if w.buffer.life.Err() != nil {
 		return false
 	}

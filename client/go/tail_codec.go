@@ -1,0 +1,125 @@
+package quorum
+
+// The gRPC codec of Tail and TailMany. It gives all fields to protobuf except a batch's records,
+// which stay encoded until the cursor reads them. So each element of RecordBatch.Records is not a
+// record here: its Value is a chunk, which has the fields of several records as they arrived.
+
+import (
+	"bytes"
+
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/encoding"
+	protocodec "google.golang.org/grpc/encoding/proto"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/proto"
+)
+
+// Only a chunk with one record is larger. A value that a program keeps pins its whole chunk.
+const chunkBytes = 4 << 10
+
+// The fields that lead from a TailManyResponse to a record.
+const (
+	tagEntry    = 1<<3 | bytesType
+	tagResponse = 4<<3 | bytesType
+	tagRecords  = 1<<3 | bytesType
+	tagBatch    = 1<<3 | bytesType
+	tagRecord   = 11<<3 | bytesType
+)
+
+type tailCodec struct{}
+
+var withTailCodec = grpc.ForceCodecV2(tailCodec{})
+
+// Name is empty, so that the content type stays "application/grpc".
+func (tailCodec) Name() string { return "" }
+
+func (tailCodec) Marshal(request any) (mem.BufferSlice, error) {
+	return encoding.GetCodecV2(protocodec.Name).Marshal(request)
+}
+
+func (tailCodec) Unmarshal(pieces mem.BufferSlice, to any) error {
+	buffer := pieces.MaterializeToBuffer(mem.DefaultBufferPool())
+	defer buffer.Free()
+	if many, isMany := to.(*pb.TailManyResponse); isMany {
+		return unmarshalTailMany(buffer.ReadOnlyData(), many)
+	}
+	return unmarshalTail(buffer.ReadOnlyData(), to.(*pb.TailResponse))
+}
+
+func unmarshalTailMany(data []byte, to *pb.TailManyResponse) error {
+	return unmarshalExcept(data, to, tagEntry, func(_, content []byte) error {
+		entry := &pb.TailManyResponse_Entry{}
+		to.Entries = append(to.Entries, entry)
+		return unmarshalExcept(content, entry, tagResponse, func(_, content []byte) error {
+			if entry.GetResponse() == nil {
+				entry.Content = &pb.TailManyResponse_Entry_Response{Response: &pb.TailResponse{}}
+			}
+			return unmarshalTail(content, entry.GetResponse())
+		})
+	})
+}
+
+func unmarshalTail(data []byte, to *pb.TailResponse) error {
+	return unmarshalExcept(data, to, tagRecords, func(_, content []byte) error {
+		if to.GetRecords() == nil {
+			to.Message = &pb.TailResponse_Records_{Records: &pb.TailResponse_Records{}}
+		}
+		records := to.GetRecords()
+		return unmarshalExcept(content, records, tagBatch, func(_, content []byte) error {
+			batch := &pb.RecordBatch{}
+			records.Batches = append(records.Batches, batch)
+			return unmarshalBatch(content, batch, tagRecord)
+		})
+	})
+}
+
+// unmarshalBatch copies the fields with the tag into chunks.
+func unmarshalBatch(data []byte, to *pb.RecordBatch, tag uint64) error {
+	var chunk []byte
+	finish := func() {
+		if len(chunk) > 0 {
+			to.Records, chunk = append(to.Records, &pb.Record{Value: bytes.Clone(chunk)}), nil
+		}
+	}
+	defer finish()
+	return unmarshalExcept(data, to, tag, func(field, _ []byte) error {
+		// Both are parts of the data, so their capacities tell whether they are neighbours.
+		if len(chunk)+len(field) <= chunkBytes && cap(chunk)-len(chunk) == cap(field) {
+			chunk = chunk[:len(chunk)+len(field)]
+		} else {
+			finish()
+			chunk = field
+		}
+		return nil
+	})
+}
+
+// unmarshalExcept gives each field with the tag to a function, and all others to protobuf.
+func unmarshalExcept(
+	data []byte, to proto.Message, tag uint64, each func(field, content []byte) error,
+) error {
+	merge := proto.UnmarshalOptions{Merge: true}
+	// The length of the other fields at the start of the data.
+	others := 0
+	for others < len(data) {
+		found, _, content, size := firstField(data[others:])
+		if size < 0 {
+			return errMalformed
+		}
+		if found != tag {
+			others += size
+			continue
+		}
+		if others > 0 {
+			if err := merge.Unmarshal(data[:others], to); err != nil {
+				return err
+			}
+		}
+		if err := each(data[others:others+size], content); err != nil {
+			return err
+		}
+		data, others = data[others+size:], 0
+	}
+	return merge.Unmarshal(data, to)
+}
