@@ -42,13 +42,12 @@ type inbox struct {
 	// Only the taker sets it, and only while no feed runs.
 	feed *feed
 
-	mutex   sync.Mutex
-	entries []Entry
-	bytes   int
+	mutex sync.Mutex
+	// The entries, in blocks of at most recordsFull. One slice would be copied whenever it grows.
+	blocks         [][]Entry
+	records, bytes int
 	// The part of these that the current message has brought.
 	newRecords, newBytes int
-	// The records of the message before, which are a guess for those of this one.
-	lastRecords int
 	// The position before the first record, nil until it is known; and where the next feed starts.
 	first *Position
 	last  Position
@@ -84,23 +83,36 @@ func (in *inbox) close() { in.tails.remove(in.feed) }
 func (in *inbox) take(limit int) (entries []Entry, first *Position, _ *Error) {
 	in.mutex.Lock()
 	defer in.mutex.Unlock()
-	count, bytes := 0, 0
-	for ; count < min(limit, len(in.entries)) && bytes < consumeBatchBytes; count++ {
-		bytes += in.entries[count].size()
-	}
-	entries = slices.Clip(in.entries[:count])
-	in.entries, in.bytes = in.entries[count:], in.bytes-bytes
-	if len(in.entries) == 0 {
-		in.entries = nil
-	}
+	entries = in.pop(limit)
 	if in.ended != nil &&
 		(in.ended.cause == errSnapshot || in.ended.cause == errInboxFull && !in.isFull(0, 0)) {
 		in.startFeed(From(in.last))
 	}
-	if count > 0 {
+	if len(entries) > 0 {
 		return entries, in.first, nil
 	}
 	return nil, in.first, in.ended
+}
+
+// pop removes the entries of a batch. The caller holds the mutex.
+func (in *inbox) pop(limit int) []Entry {
+	var parts [][]Entry
+	for bytes := 0; len(in.blocks) > 0 && limit > 0 && bytes < consumeBatchBytes; {
+		block, count := in.blocks[0], 0
+		for ; count < min(limit, len(block)) && bytes < consumeBatchBytes; count++ {
+			size := block[count].size()
+			bytes, in.bytes = bytes+size, in.bytes-size
+		}
+		parts, limit = append(parts, slices.Clip(block[:count])), limit-count
+		in.blocks[0], in.records = block[count:], in.records-count
+		if count == len(block) {
+			in.blocks = slices.Delete(in.blocks, 0, 1)
+		}
+	}
+	if len(parts) == 1 {
+		return parts[0]
+	}
+	return slices.Concat(parts...)
 }
 
 func (in *inbox) await(ctx context.Context) {
@@ -112,7 +124,7 @@ func (in *inbox) await(ctx context.Context) {
 
 // isFull leaves out so many records and bytes. The caller holds the mutex.
 func (in *inbox) isFull(records, bytes int) bool {
-	return len(in.entries)-records >= in.recordsFull || in.bytes-bytes >= consumeBatchBytes
+	return in.records-records >= in.recordsFull || in.bytes-bytes >= consumeBatchBytes
 }
 
 func (in *inbox) signal() {
@@ -137,11 +149,15 @@ func (in *inbox) entry(entry Entry) error {
 	if in.end != nil && entry.Offset >= in.end.Offset {
 		return errAtEnd
 	}
-	if in.newRecords == 0 {
-		in.entries = slices.Grow(in.entries, in.lastRecords)
+	switch last := len(in.blocks) - 1; {
+	case last < 0:
+		in.blocks = append(in.blocks, nil)
+	case len(in.blocks[last]) == in.recordsFull:
+		in.blocks = append(in.blocks, make([]Entry, 0, in.recordsFull))
 	}
-	bytes := entry.size()
-	in.entries, in.bytes, in.last = append(in.entries, entry), in.bytes+bytes, entry.Next
+	block, bytes := &in.blocks[len(in.blocks)-1], entry.size()
+	*block, in.last = append(*block, entry), entry.Next
+	in.records, in.bytes = in.records+1, in.bytes+bytes
 	in.newRecords, in.newBytes = in.newRecords+1, in.newBytes+bytes
 	return nil
 }
@@ -189,7 +205,7 @@ func (in *inbox) messageEnd() error {
 	defer in.mutex.Unlock()
 	defer in.signal()
 	full := in.newRecords > 0 && in.isFull(in.newRecords, in.newBytes)
-	in.lastRecords, in.newRecords, in.newBytes = in.newRecords, 0, 0
+	in.newRecords, in.newBytes = 0, 0
 	if full {
 		return errInboxFull
 	}
@@ -206,7 +222,7 @@ func (in *inbox) feedEnd(failure *Error) {
 	in.signal()
 }
 
-func (r Record) size() int {
+func (r *Record) size() int {
 	bytes := len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
 		bytes += len(h.Name) + len(h.Value)
