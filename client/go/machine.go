@@ -292,6 +292,8 @@ func (m *Machine) dropPending() {
 }
 
 func (m *Machine) entry(entry Entry) error {
+	// A state often keeps parts of its commands, and each would pin a chunk.
+	entry.Record = entry.clone()
 	m.pending = append(m.pending, loggedCommand{entry, m.cursor.batchEpoch})
 	return nil
 }

@@ -1,6 +1,10 @@
 package quorum
 
-import "time"
+import (
+	"bytes"
+	"slices"
+	"time"
+)
 
 // Record is one entry of a log. Nil and empty are different in all its slices of bytes.
 type Record struct {
@@ -17,4 +21,12 @@ type Record struct {
 type Header struct {
 	Name  string
 	Value []byte
+}
+
+func (r Record) clone() Record {
+	r.Key, r.Value, r.Headers = bytes.Clone(r.Key), bytes.Clone(r.Value), slices.Clone(r.Headers)
+	for i, h := range r.Headers {
+		r.Headers[i].Value = bytes.Clone(h.Value)
+	}
+	return r
 }

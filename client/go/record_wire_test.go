@@ -223,7 +223,10 @@ func TestARecordCannotReachOrPinItsNeighbours(t *testing.T) {
 
 	table := newTable(nil, partitionName{}, TableOptions{})
 	must(0, newCursor(Start{}).accept(read, table))
+	machine := &Machine{cursor: newCursor(Start{})}
+	must(0, machine.cursor.acceptBatch(read.GetRecords().Batches[0], false, machine))
 	clear(read.GetRecords().Batches[0].Records[0].Value)
+	expectEqual(t, string(machine.pending[2].Value), "3")
 	value, _ := table.Get("c")
 	expectEqual(t, string(value), "3")
 }

@@ -24,7 +24,8 @@ type Position struct {
 	LastEpoch int64
 }
 
-// Entry is a committed record.
+// Entry is a committed record. In a tail or a consumer's batch, small records share blocks of
+// 4 KiB. So if you keep only a few of them for long, copy their bytes.
 type Entry struct {
 	Record
 	// Offset rises with each entry. It has gaps, because the system has records of its own.
