@@ -13,9 +13,7 @@ import java.io.InputStreamReader;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
@@ -25,15 +23,14 @@ import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
 
 /**
- * The Java library in the run {@code producers} of ./dev bench: ClientLoad HOST:PORT,...
- * VALUE_BYTES
+ * The Java library in ./dev bench: ClientLoad HOST:PORT,... [VALUE_BYTES]
  *
- * <p>It serves loads as far_load/main.go does, and measures them with the loop of Kafka's client.
- * One process serves all loads, so that its code stays compiled.
+ * <p>It serves loads as client_load/main.go does, and measures them with the loop of Kafka's
+ * client. One process serves all loads and jobs, so that its code stays compiled.
  */
 final class ClientLoad {
   // The keys are those of workload.h.
-  private static final List<ByteString> KEYS =
+  static final List<ByteString> KEYS =
       IntStream.range(0, 10_000)
           .mapToObj(n -> ByteString.copyFromUtf8("k%07d".formatted(n)))
           .toList();
@@ -53,16 +50,17 @@ final class ClientLoad {
     return UnsafeByteOperations.unsafeWrap(bytes.array(), 0, valueBytes);
   }
 
-  public static void main(String[] words) throws IOException {
-    var load = new ClientLoad(Integer.parseInt(words[1]));
+  public static void main(String[] words) throws Exception {
+    var load = new ClientLoad(words.length > 1 ? Integer.parseInt(words[1]) : 256);
     var input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.US_ASCII));
-    Map<String, Producer> producers = new HashMap<>();
     try (var client = QuorumClient.builder(words[0]).direct(!words[0].contains(",")).connect()) {
+      var jobs = new ClientJobs(client);
       for (String line; (line = input.readLine()) != null; ) {
         JsonObject order = JsonParser.parseString(line).getAsJsonObject();
-        Producer producer =
-            producers.computeIfAbsent(order.get("topic").getAsString(), client::producer);
-        System.out.println(load.measure(producer, order));
+        System.out.println(
+            order.has("verb")
+                ? jobs.work(order)
+                : load.measure(jobs.producer(order.get("topic").getAsString()), order));
       }
     }
   }

@@ -1,23 +1,27 @@
-"""The Python library in the run `producers` of ./dev bench. It serves loads as far_load/main.go
-does, but a failed append ends it.
+"""The asyncio classes of the Python library in ./dev bench. It serves loads and jobs as
+client_load/main.go does, but a failed append ends it.
 
-usage: client_load.py HOST:PORT,... VALUE_BYTES
+usage: client_load.py HOST:PORT,... [VALUE_BYTES]
 """
 
 import asyncio
+import contextlib
+import functools
 import itertools
 import json
 import math
 import random
 import sys
 import time
+from collections.abc import Awaitable, Callable
 from typing import Any
 
-from quorum_client import aio
+import python_job
+from python_job import OUTAGE_REST, Job
+from quorum_client import Batch, QuorumError, aio
 
-# The keys are those of workload.h.
-KEYS = itertools.cycle([b"k%07d" % number for number in range(10_000)])
-NODES, VALUE_BYTES = sys.argv[1], int(sys.argv[2])
+KEYS = itertools.cycle(python_job.KEYS)
+NODES, VALUE_BYTES = sys.argv[1], int([*sys.argv, "256"][2])
 
 
 class Load:
@@ -72,10 +76,73 @@ class Load:
                           "records": len(times) * self.order["records"]}
 
 
+async def work(client: aio.Client, producer: aio.Producer, kv: aio.KV, job: Job) -> None:
+    topic = job.topic
+
+    async def append(key: bytes, value: bytes) -> int:
+        await producer.append(topic, value, key=key)
+        return 1
+
+    async def put(key: bytes, value: bytes) -> int:
+        await kv.put(key, value)
+        return 1
+
+    async def get(key: bytes, _: bytes) -> int:
+        return await kv.get(key) is not None
+
+    async def table(*_: bytes) -> int:
+        async with client.table(topic, 0) as rows:
+            return len(rows)
+
+    async def list_all(*_: bytes) -> int:
+        return len(await kv.list("k"))
+
+    async def handle(batch: Batch) -> None:
+        job.read(len(batch.records))
+
+    turns = itertools.cycle((put, get))
+
+    async def outlast(key: bytes, value: bytes) -> int:
+        await asyncio.sleep(OUTAGE_REST)
+        call, began = next(turns), time.perf_counter()
+        while True:
+            with contextlib.suppress(QuorumError):
+                records = await call(key, value)
+                job.longest = max(job.longest, time.perf_counter() - began)
+                return records
+            await asyncio.sleep(OUTAGE_REST)
+
+    if job.verb == "send":
+        for key, value in job.pairs:
+            await producer.send(topic, value, key=key)
+        await producer.flush()
+        job.records = job.count
+    elif job.verb == "tail":
+        records, rest = client.tail(topic, 0, follow=False), 0
+        await anext(records)
+        job.read(1)
+        async for _ in records:
+            rest += 1
+        job.read(rest)
+    elif job.verb == "group":
+        await client.consume(topic, job.group, handle, until_end=True, store_interval=job.interval)
+    else:
+        calls: dict[str, Callable[[bytes, bytes], Awaitable[int]]] = {
+            "wait": append, "table": table, "list": list_all, "get": get, "put": put,
+            "outage": outlast}
+        await job.async_calls(calls[job.verb])
+
+
 async def main() -> None:
     async with aio.connect(NODES, direct="," not in NODES) as client, client.producer() as producer:
+        kv_of = functools.cache(client.kv)
         while line := await asyncio.to_thread(sys.stdin.readline):
-            print(json.dumps(await Load(producer, json.loads(line)).run()), flush=True)
+            if "verb" in (order := json.loads(line)):
+                job = Job(line)
+                await work(client, producer, kv_of(job.topic), job)
+                job.answer()
+            else:
+                print(json.dumps(await Load(producer, order).run()), flush=True)
 
 
 asyncio.run(main())

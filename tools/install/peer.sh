@@ -1,16 +1,19 @@
 #!/bin/bash
-# peer.sh (etcd | nats | kafka): prints the folder with the server and the client of a
-# system that ./dev bench compares with Quorum. If they are missing, builds them first.
-# The versions are fixed in tests/bench/peers: in go.mod, with checksums in go.sum, and in pom.xml.
+# peer.sh (etcd | nats | kafka | confluent): prints the folder with the server and the client of a
+# system that ./dev bench compares with Quorum, or with Kafka's client for Python. If they are
+# missing, builds them first. The versions are fixed in tests/bench/peers: in go.mod, with checksums
+# in go.sum, in pom.xml and in requirements.txt.
 set -euo pipefail
 # shellcheck source=tools/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/../dev/common.bash"
 
+server=
 case "${1:-}" in
   etcd) sources=tests/bench/peers/go server=go.etcd.io/etcd/server/v3 ;;
   nats) sources=tests/bench/peers/go server=github.com/nats-io/nats-server/v2 ;;
   kafka) sources=tests/bench/peers/kafka ;;
-  *) die "usage: peer.sh (etcd | nats | kafka)" ;;
+  confluent) sources=tests/bench/peers/confluent ;;
+  *) die "usage: peer.sh (etcd | nats | kafka | confluent)" ;;
 esac
 hash="$(find "${sources}" -type f | LC_ALL=C sort | xargs cat | sha256sum | cut -c1-16)"
 folder="${QUORUM_TOOLS}/bench-$1-${hash}"
@@ -33,8 +36,14 @@ build_kafka() {
     org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies \
     -DoutputDirectory="${new}"
   javac --release 17 -Xlint:all,-path -Werror -cp "${new}/*" -d "${new}" \
-    "${sources}"/{Client,Loop}.java
+    "${sources}"/{Client,Job,Jobs,Loop}.java
   basename "${new}"/kafka-clients-*.jar .jar | cut -d- -f3 >"${new}/version"
+}
+
+build_confluent() {
+  use python
+  python3 -m pip install --quiet --disable-pip-version-check --no-deps --only-binary=:all: \
+    --target="${new}" --requirement="${sources}/requirements.txt"
 }
 
 if [[ ! -d "${folder}" ]]; then
@@ -42,7 +51,7 @@ if [[ ! -d "${folder}" ]]; then
   mkdir -p "${QUORUM_TOOLS}"
   new="$(mktemp -d "${folder}.XXXXXX")"
   trap 'rm -rf "${new}"' EXIT
-  if [[ "$1" == kafka ]]; then build_kafka >&2; else build_go "$1" >&2; fi
+  if [[ -n "${server}" ]]; then build_go "$1" >&2; else "build_$1" >&2; fi
   # Move the complete folder in one step, so that no other process sees a part of it.
   mv -T "${new}" "${folder}" || [[ -d "${folder}" ]]
 fi

@@ -7,10 +7,12 @@ import time
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 from pathlib import Path
+from typing import Any
 
-import lead
 import libraries
+from clients import checked
 from clusters import Cluster, Load
+from jobs import Job
 from key_cluster import Case, KeyCluster
 from processes import Failure, Process, Run, peak_bytes
 from session import Session
@@ -19,16 +21,9 @@ VALUE_BYTES = 256
 APPEND_RECORDS = 100
 
 
-def checked(run: Run) -> Run:
-    if run["errors"] or not run["calls"]:
-        raise Failure(f"{run['calls']} calls succeeded, and {run['errors']} failed: "
-                      f"{run['first_error']}")
-    return run
-
-
 def append(cluster: Cluster, values: int | Path, load: Load, warmup: float, seconds: float) -> Run:
     """Sends unary appends to the topic `t` through node 1. `values` is a size, or a file."""
-    command = [cluster.place.folder / "far_load", cluster.address(1), values]
+    command = [cluster.place.folder / "client_load", cluster.address(1), values]
     with cluster.spawn("append", command, True) as client:
         client.say(json.dumps(asdict(load) | {"topic": "t", "warmup": warmup, "length": seconds}))
         return checked(cluster.follow(client)) | {"load": asdict(load)}
@@ -78,30 +73,30 @@ class Backlog:
         yield name
         self.one.control(f"topic delete {name}")
 
-    def _result(self, reader: Process) -> Run:
-        run = reader.result(lambda _: None, lead.WAIT_SECONDS)
-        if run["records"] != self.records:
-            raise Failure(f"the reader has seen {run['records']} of {self.records} records")
-        return run | {"peak_mib": peak_mib(self.cluster)}
+    def _read(self, reader: Process, job: Job) -> Run:
+        return job.run(reader) | {"peak_mib": peak_mib(self.cluster)}
 
-    def tail(self, *flags: str) -> Run:
-        command = [self.cluster.place.folder / f"{self.side.name}-backlog_load", *flags,
-                   f"-records={self.records}", self.cluster.addresses(0), "t"]
+    def _go(self, job: Job) -> Run:
+        command = [self.cluster.place.folder / f"{self.side.name}-go", self.cluster.addresses(0)]
         with self.cluster.spawn("reader", command, True) as reader:
-            return self._result(reader)
+            return self._read(reader, job)
 
-    def go(self, *flags: str) -> Run:
+    def tail(self) -> Run:
+        return self._go(Job("tail", "t", self.records))
+
+    def go(self, **settings: Any) -> Run:
+        """The settings are fields of a Job."""
         with self.group() as group:
-            return self.tail(f"-group={group}", *flags)
+            return self._go(Job("group", "t", self.records, group=group, **settings))
 
     def start_java(self, command: Sequence[object]) -> None:
         self._java = self.cluster.spawn("java", [*command, self.cluster.addresses(0)], True)
 
-    def java(self, interval_ms: int) -> Run:
+    def java(self, interval: float) -> Run:
         assert self._java
         with self.group() as group:
-            self._java.say(f"t {group} {interval_ms}")
-            return self._result(self._java)
+            return self._read(self._java,
+                              Job("group", "t", self.records, group=group, interval=interval))
 
     def cat(self, value_bytes: int, *launcher: str) -> Run:
         """Runs the side's `quorumctl consume --batch=1000 -- cat` into a file."""
@@ -136,7 +131,6 @@ def filled(case: Case, values: int | Path, records: int,
 def build(session: Session) -> None:
     """Each side reads with the library of its own commit."""
     folder = session.place.folder
-    libraries.build_module("far_load", folder / "far_load")
+    libraries.build_module("client_load", folder / "client_load")
     for side in session.sides:
-        lead.build_go("tests/bench/backlog_load.go", folder / f"{side.name}-backlog_load",
-                      libraries.tree_of(session, side))
+        libraries.command(session, "go", libraries.tree_of(session, side), side.name)

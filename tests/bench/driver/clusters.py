@@ -289,13 +289,16 @@ class Peer(Cluster):
     def settings(self, load: Load) -> str:
         return ""
 
-    def order(self, line: str) -> Run:
-        """Returns the client's answer to a line."""
+    def client(self) -> Process:
         if not self._client:
             command = [*self.client_command(), self.addresses(self.client_ports)]
             self._client = self.spawn(f"{self.name}-client", command, True)
-        self._client.say(line.strip())
-        return self.follow(self._client)
+        return self._client
+
+    def order(self, line: str) -> Run:
+        """Returns the client's answer to a line."""
+        self.client().say(line.strip())
+        return self.follow(self.client())
 
     def load(self, load: Load, warmup: float, seconds: float) -> Run:
         result = self.order(f"{load.outstanding} {load.records} {load.rate} {warmup} {seconds} "
@@ -406,6 +409,8 @@ class Kafka(Peer):
                 f"log.dirs={self.folder}/{node}", "log.flush.interval.messages=1",
                 # Deleting the files of an earlier load would slow down the fsyncs of a later one.
                 "log.segment.delete.delay.ms=3600000",
+                # A first consumer group would otherwise wait for 50 partitions, and each for 3 s.
+                "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0",
                 "min.insync.replicas=2", ""]))
             formats.append(self.spawn("format", [
                 *self._java(), "-XX:TieredStopAtLevel=1", "kafka.tools.StorageTool", "format",

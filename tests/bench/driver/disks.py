@@ -77,7 +77,7 @@ def _measure(cluster: _Cluster, seconds: float) -> Run:
     before = {name: cluster.total(counter) for name, counter in COUNTERS.items()}
     # A start makes dozens of fsyncs, so the disk becomes slow only now.
     (cluster.folder / "slow").touch()
-    command = [cluster.place.folder / "far_load", cluster.address(1), VALUE_BYTES]
+    command = [cluster.place.folder / "client_load", cluster.address(1), VALUE_BYTES]
     wal_bytes = 0
     with ThreadPoolExecutor() as pool, cluster.spawn("load", command, True) as client:
         client.say(json.dumps({"client": "append", "topic": "heavy", "partitions": PARTITIONS,

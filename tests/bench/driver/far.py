@@ -253,7 +253,7 @@ def _traffic(session: Session, delays: Delays) -> None:
 def build_tools(tools: Path) -> None:
     lead.build_go("tests/integration/harness/slow_link.go", tools / "slow_link")
     lead.build_go("tests/bench/slow_sync.go", tools / "slow_sync")
-    libraries.build_module("far_load", tools / "far_load")
+    libraries.build_module("client_load", tools / "client_load")
 
 
 def far(session: Session) -> None:

@@ -24,7 +24,7 @@ PARTITIONS = {"small": 100, "shards": 16, "bulk": 1, "wide": 1000}
 class Delays:
     rtt_ms: int
     fsync_ms: int
-    # The folder with the programs slow_link, slow_sync and far_load.
+    # The folder with the programs slow_link, slow_sync and client_load.
     tools: Path
 
     def with_slow_syncs(self, command: Sequence[object]) -> Sequence[object]:
@@ -110,7 +110,7 @@ class FarQuorum(Far, Quorum):
         return [*super().command(node), f"--advertised-address={self.link(node)}"]
 
     def far_client(self) -> Sequence[object]:
-        return [self.delays.tools / "far_load", self.address(1)]
+        return [self.delays.tools / "client_load", self.address(1)]
 
     def follower(self) -> int:
         return NODES[-1]

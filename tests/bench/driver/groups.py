@@ -29,7 +29,7 @@ def _flaky(case: Case) -> None:
         backlog.records = backlogs.fill(one.cluster, VALUE_BYTES, FLAKY_RECORDS)
         rounds = min(ROUNDS_MAX, case.session.options.rounds)
         for kind, every in case.session.turns([("failing", 20), ("sound", 0)], rounds):
-            one.note(kind, backlog.go("-batch=1", "-call=10ms", f"-fail-every={every}"))
+            one.note(kind, backlog.go(batch=1, handling=0.01, fail_every=every))
 
 
 def _handler(call_ms: int, case: Case) -> None:
@@ -39,7 +39,7 @@ def _handler(call_ms: int, case: Case) -> None:
         records, rounds = 100 if options.quick else SLOW_RECORDS, min(ROUNDS_MAX, rounds)
     with backlogs.filled(case, VALUE_BYTES, records) as sides:
         for backlog in case.session.turns(sides, rounds):
-            backlog.one.note("go", backlog.go(f"-call={call_ms}ms"))
+            backlog.one.note("go", backlog.go(handling=call_ms / 1000))
 
 
 def _many_partitions(case: Case) -> None:

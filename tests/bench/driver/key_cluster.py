@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import clients
 import libraries
-from clusters import Cluster, Etcd, Quorum
+from clusters import PEERS, Cluster, Quorum
 from processes import Process, Run
 from secure import SecureQuorum
 from session import Session
@@ -68,7 +68,7 @@ class Case:
     """One of --cases. Each of its systems has a row of the results."""
 
     def __init__(self, session: Session, run: str, name: str) -> None:
-        self.session, self._run, self._name = session, run, name
+        self.session, self._run, self.name = session, run, name
         self.sides = session.sides if "quorum" in session.options.systems else []
         # Further flags of quorumd for all clusters of the case, and the cores of their nodes.
         self.flags: Sequence[str] = ()
@@ -76,23 +76,23 @@ class Case:
         self.systems = [side.name for side in self.sides] + ["etcd"] * ("etcd" in session.peers)
 
     def row(self, system: str) -> str:
-        return f"{self._run} {self._name} of {system}"
+        return f"{self._run} {self.name} of {system}"
 
     def note(self, system: str, kind: str, run: Run) -> None:
-        self.session.note(self.row(system), system, run | {"run": kind, "part": self._name},
+        self.session.note(self.row(system), system, run | {"run": kind, "part": self.name},
                           f": {kind}")
 
     @contextlib.contextmanager
     def started(self, system: str, *flags: str, port_shift: int = 0,
                 quorum: type[Quorum] = Quorum) -> Iterator[KeyCluster]:
-        """The system is etcd, the name of a side, or `secure`. The flags are for quorumd."""
+        """The system is a peer, the name of a side, or `secure`. The flags are for quorumd."""
         session = self.session
         place = replace(session.place, base_port=session.place.base_port + port_shift)
         side = session.sides[system == "against"]
         side = replace(side, flags=[*FLAGS, *self.flags, *flags, *side.flags])
         cluster: Cluster
-        if system == "etcd":
-            cluster = Etcd(system, session.peers[system], place)
+        if system in PEERS:
+            cluster = PEERS[system](system, session.peers[system], place)
         elif system == "secure":
             cluster = SecureQuorum(side, place, session.options.quorumctl)
         else:

@@ -3,6 +3,8 @@
 import re
 import shutil
 import subprocess
+import sys
+from collections.abc import Sequence
 from pathlib import Path
 
 from clusters import Programs
@@ -11,6 +13,7 @@ from session import Session
 
 # What the libraries need to be built.
 SOURCES = ("client", "proto", "third_party/toolchain", "tools", "LICENSE")
+JAVA_SOURCES = ("ClientLoad", "ClientJobs", "peers/kafka/Job", "peers/kafka/Loop")
 
 
 def _output(what: str, *words: object) -> bytes:
@@ -51,23 +54,32 @@ def build_module(name: str, program: Path, tree: Path = Path()) -> Path:
     return program
 
 
-def producer_command(session: Session, language: str, tree: Path, name: str) -> list[object]:
-    """A program that serves loads (tests/bench/peers/go/loop/serve.go). It takes the nodes and the
-    size of a value as further arguments."""
-    built = session.place.folder / f"{name}-{language}"
-    if language == "go":
-        return [build_module("far_load", built, tree)]
-    if language == "python":
-        python = _output("installing Python's packages", "tools/install/python_client_tools.sh")
-        return ["env", f"PYTHONPATH={tree}/client/python", python.decode().strip(), "-B",
-                "tests/bench/client_load.py"]
-    return java_command(tree, built, "ClientLoad")
+def command(session: Session, library: str, tree: Path, name: str) -> list[object]:
+    """A program that serves jobs, and except for Python's blocking classes also loads
+    (tests/bench/peers/go/loop/serve.go). Its further arguments are the nodes, and perhaps the size
+    of a load's values."""
+    built = session.place.folder / f"{name}-{library}"
+    if library == "go":
+        return [build_module("client_load", built, tree)]
+    if library == "java":
+        jars = _output("building the Java library",
+                       tree / "tools/install/java_client.sh").decode().strip()
+        _output("building ClientLoad", "javac", "-proc:none", "-cp", jars, "-d", built,
+                *(f"tests/bench/{source}.java" for source in JAVA_SOURCES))
+        return ["java", "-cp", f"{built}:{jars}", "ClientLoad"]
+    python = _output("installing Python's packages", "tools/install/python_client_tools.sh")
+    return ["env", f"PYTHONPATH={tree}/client/python", python.decode().strip(), "-B",
+            f"tests/bench/{'client' if library == 'asyncio' else 'blocking'}_load.py"]
 
 
-def java_command(tree: Path, built: Path, name: str) -> list[object]:
-    """Compiles a class of tests/bench into the folder `built`."""
-    jars = _output("building the Java library",
-                   tree / "tools/install/java_client.sh").decode().strip()
-    _output(f"building {name}", "javac", "-proc:none", "-cp", jars, "-d", built,
-            f"tests/bench/{name}.java", "tests/bench/peers/kafka/Loop.java")
-    return ["java", "-cp", f"{built}:{jars}", name]
+def peer_commands(session: Session, system: str, chosen: Sequence[str]) -> dict[str, list[object]]:
+    """The clients of Kafka or etcd that serve jobs, by their language. Go's is always there."""
+    commands: dict[str, list[object]] = {
+        "go": [build_module("peers/go", session.place.folder / "peers-go"), "jobs", system]}
+    if system == "kafka" and "java" in chosen:
+        commands["java"] = [*session.peer(system).client_command()]
+    if system == "kafka" and "python" in chosen:
+        packages = _output("installing confluent-kafka", "tools/install/peer.sh", "confluent")
+        commands["python"] = ["env", f"PYTHONPATH=tests/bench:{packages.decode().strip()}",
+                              sys.executable, "-B", "tests/bench/peers/confluent/client.py"]
+    return commands

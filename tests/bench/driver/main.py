@@ -36,6 +36,7 @@ import results
 import runs
 import streams
 import tenants
+import width
 import writers
 from clusters import PEERS, Place, Programs, require_free_ports
 from processes import Failure, Run
@@ -54,7 +55,7 @@ RUNS = {
     "disks": disks.disks, "outages": outages.outages, "history": history.history,
     "consumers": consumers.consumers, "locks": lock_turns.locks, "goodput": goodput.goodput,
     "streams": streams.streams, "groups": groups.groups, "tenants": tenants.tenants,
-    "followers": followers.followers,
+    "followers": followers.followers, "libraries": width.run,
 }
 # The other runs have clients of their own.
 GENERATOR_RUNS = {"writers", "load", "pair", "kills", "many", "instructions", "syncs", "relayed",
@@ -64,7 +65,7 @@ PEERS_OF = {"load": PEERS, "syncs": PEERS, "kills": PEERS, "lead": ("etcd",),
             "writers": PEERS, "far": ("etcd", "nats"),
             "keys": ("etcd",), "leases": ("etcd",), "outages": ("etcd",), "locks": ("etcd",),
             "consumers": ("nats",), "streams": ("kafka",), "tenants": ("etcd",),
-            "followers": ("etcd",), "goodput": ("etcd",)}
+            "followers": ("etcd",), "goodput": ("etcd",), "libraries": ("etcd", "kafka")}
 
 
 def _output(*command: object) -> str:

@@ -14,11 +14,12 @@ from clusters import OPEN_CALLS_MAX, Load
 from processes import Run
 from producer_cases import LIBRARIES, RTT_MS
 from troubles import TROUBLES
+from width import VERBS
 
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = tuple(page_rows.RUNS)
 OTHER_RUNS = ("load", "syncs", "instructions", "lead", "tables", "relayed", "overload", "replays",
-              "backups", "disks", "outages", "history", "groups", "followers")
+              "backups", "disks", "outages", "history", "groups", "followers", "libraries")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # Each saved figure is the median of at least so many rounds.
 SAVED_ROUNDS_MIN = 3
@@ -142,7 +143,10 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--deadline", type=_seconds, default=2, metavar="S",
         help="that of the calls of goodput, unless the disks are slow (default %(default)s)")
     add("--libraries", type=_names(list(LIBRARIES)), default=",".join(LIBRARIES), metavar="LIST",
-        help="those of producers; without java, streams reads only in Go (default %(default)s)")
+        help="those of producers and libraries; without java, streams reads only in Go (default "
+             "%(default)s)")
+    add("--verbs", type=_names(list(VERBS)), default=",".join(VERBS), metavar="LIST",
+        help="those of libraries (default %(default)s)")
     add("--records", type=_whole(10_000, 10**8), metavar="N",
         help="the backlog of consumers, streams and groups; stuck also has ten times as many "
              "(default 1000000)")
@@ -184,8 +188,9 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         help="quorum_bench (default: that of --bin, or else of bazel-bin)")
     add("--against", metavar="COMMIT|DIR",
         help="another quorumd for writers, kills, many, overload, instructions, far, disks, keys, "
-        "leases, outages, followers, goodput, replays and --load. In locks, producers, streams "
-        "and groups, it gets the libraries of its commit. Its figures are never saved")
+        "leases, outages, followers, goodput, replays and --load. In locks, producers, streams, "
+        "groups and libraries, it gets the libraries of its commit, from 0.9.0 on. Its "
+        "figures are never saved")
     add("--against-generator", type=Path, metavar="FILE",
         help="another quorum_bench for that side, to compare two clients")
     add("--quorumd", type=str.split, default=[], metavar="FLAGS",

@@ -67,8 +67,8 @@ class Bench:
         for side in self.session.sides:
             tree = libraries.tree_of(self.session, side)
             for language in {"go", *self.options.libraries}:
-                self.commands[side.name, language] = libraries.producer_command(
-                    self.session, language, tree, side.name)
+                self.commands[side.name, language] = libraries.command(
+                    self.session, "asyncio" if language == "python" else language, tree, side.name)
 
     def cases(self, rtt_ms: int) -> dict[str, Case]:
         return {name: case for name, case in LOADS.items()

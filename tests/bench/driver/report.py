@@ -14,6 +14,7 @@ import report_keys
 import report_log
 import report_producers
 import report_ratios
+import report_width
 from cases import CASES
 from processes import Run
 from tables import (
@@ -130,6 +131,9 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
      partial(report_ratios.lines, report_ratios.RENEWALS)),
     ("producers", "Producers", " ".join(CASES["producers"]), report_producers.lines),
     ("gains", "Ratios of the producers", " ".join(CASES["producers"]), report_producers.ratios),
+    ("libraries", "Libraries", "width", report_width.lines),
+    ("library-ratios", "Ratios of the libraries", " ".join(CASES["libraries"]),
+     partial(report_ratios.lines, report_width.RATIOS)),
     ("consumers", "Consumers", " ".join(CASES["consumers"]), report_consumers.lines),
     ("streams", "Events and backlogs", " ".join(CASES["streams"]),
      partial(report_ratios.lines, report_ratios.STREAMS)),

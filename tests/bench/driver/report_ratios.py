@@ -22,6 +22,7 @@ class Ratio:
     base_kind: str = ""
     base_figure: str = ""
     system: str = "quorum"
+    library: str | None = None
 
 
 def _backlog(part: str, where: str) -> Iterator[Ratio]:
@@ -85,8 +86,8 @@ FOLLOWERS = [
 
 def _cells(ratio: Ratio, runs: Sequence[Run]) -> Iterator[list[str]]:
     def select(system: str, kind: str) -> list[Run]:
-        return [run for run in runs
-                if (run["part"], run["system"], run["run"]) == (ratio.part, system, kind)]
+        return [run for run in runs if run.get("library") == ratio.library
+                and (run["part"], run["system"], run["run"]) == (ratio.part, system, kind)]
 
     if not (own := select(ratio.system, ratio.kind)):
         return

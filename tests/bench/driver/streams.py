@@ -5,6 +5,7 @@ Each turn of a write has a new cluster, because a heavy load leaves work behind.
 """
 
 import contextlib
+import itertools
 import os
 import time
 from collections.abc import Callable, Iterator
@@ -18,8 +19,10 @@ import libraries
 import values
 import writers
 from backlogs import VALUE_BYTES, Backlog
+from clients import checked
 from clusters import NODES, Cluster, Kafka, Load, Programs
 from far_clusters import Delays, FarQuorum, NarrowQuorum
+from jobs import Job
 from key_cluster import Case, KeyCluster, run_cases
 from keys import MANY_CALLERS
 from processes import Run, written_bytes
@@ -29,7 +32,7 @@ from session import Session
 DEEP = Load(outstanding=128, records=100)
 NARROW_MBIT = 100
 PARTITIONS = 12
-INTERVAL_MS = 1000
+INTERVAL_SECONDS = 1
 CODECS = ("lz4", "zstd")
 # Longer, it would only fill the disk.
 KAFKA_WARMUP_MAX = 60
@@ -117,7 +120,7 @@ def _event_bytes(case: Case) -> None:
 
 
 def _read(case: Case, sides: list[Backlog], readers: dict[str, Callable[[Backlog], Run]]) -> None:
-    """Only this tree reads with an interval, because the other libraries may have none."""
+    """The other side reads only without an interval, which is the base of both ratios."""
     players = [(kind, backlog) for kind in readers for backlog in sides
                if backlog.side.name == "quorum" or not kind.endswith("interval")]
     for kind, backlog in case.session.turns(players):
@@ -134,17 +137,16 @@ def _backlog(partitions: int, case: Case) -> None:
     session = case.session
     readers: dict[str, Callable[[Backlog], Run]] = {
         "tail": Backlog.tail, "go": Backlog.go,
-        "go_interval": lambda backlog: backlog.go(f"-interval={INTERVAL_MS}ms")}
+        "go_interval": lambda backlog: backlog.go(interval=INTERVAL_SECONDS)}
     with backlogs.filled(case, VALUE_BYTES, session.options.records, partitions) as sides:
         for backlog in sides if "java" in session.options.libraries else ():
-            backlog.start_java(libraries.java_command(
-                libraries.tree_of(session, backlog.side),
-                session.place.folder / f"{backlog.side.name}-java", "BacklogLoad"))
+            backlog.start_java(libraries.command(
+                session, "java", libraries.tree_of(session, backlog.side), backlog.side.name))
             # These reads compile its code.
             for _ in range(1 if session.options.quick else 2):
                 backlog.java(0)
             readers |= {"java": lambda backlog: backlog.java(0),
-                        "java_interval": lambda backlog: backlog.java(INTERVAL_MS)}
+                        "java_interval": lambda backlog: backlog.java(INTERVAL_SECONDS)}
         _read(case, sides, readers)
 
 
@@ -160,7 +162,7 @@ def _kafka_rate(kafka: Kafka, codecs: dict[str, str], case: Case) -> None:
         tunings[codec] = writers.tune(session, kafka, DEEP)
     for codec in session.turns(list(codecs)):
         kafka.more_settings, kafka.tuning = codecs[codec], tunings[codec]
-        run = backlogs.checked(kafka.load(DEEP, writers.WARMUP_SECONDS, session.options.seconds))
+        run = checked(kafka.load(DEEP, writers.WARMUP_SECONDS, session.options.seconds))
         case.note("kafka", "write", run | {"codec": codec, "load": asdict(DEEP)})
 
 
@@ -181,12 +183,17 @@ def _kafka_bytes(kafka: Kafka, settings: str, case: Case) -> None:
 
 def _kafka_backlog(kafka: Kafka, partitions: int, case: Case) -> None:
     records = case.session.options.records
-    _kafka_fill(kafka, records, partitions)
-    orders = {"group": f"drain {records} 0", "group_interval": f"drain {records} {INTERVAL_MS}"}
-    for order in [*orders.values()] * (1 if case.session.options.quick else 2):
-        kafka.order(order)
-    for kind in case.session.turns(list(orders)):
-        case.note("kafka", kind, kafka.order(orders[kind]))
+    topic, groups = _kafka_fill(kafka, records, partitions), itertools.count()
+    intervals = {"group": 0, "group_interval": INTERVAL_SECONDS}
+
+    def read(kind: str) -> Run:
+        return Job("group", topic, records, group=f"{topic}-{next(groups)}",
+                   interval=intervals[kind]).run(kafka.client())
+
+    for kind in [*intervals] * (1 if case.session.options.quick else 2):
+        read(kind)
+    for kind in case.session.turns(list(intervals)):
+        case.note("kafka", kind, read(kind))
 
 
 def _kafka(session: Session) -> None:

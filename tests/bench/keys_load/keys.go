@@ -7,8 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"syscall"
 	"time"
+
+	quorum "github.com/quorum-log/quorum/client/go"
 )
 
 const (
@@ -49,17 +52,33 @@ func (b bench) loadTable(node store) {
 	b.retry(func(ctx context.Context) error { return mustFind(ctx, node, b.key(0)) })
 }
 
+// library returns the calls of the system's Go library. Quorum's gets all nodes, as in a program.
+// etcd's gets only the leader, which is its fastest way.
+func (b bench) library() (get, put func(key string) error) {
+	if _, isEtcd := b.leader.(etcdStore); isEtcd {
+		return func(key string) error { return mustFind(b.ctx, b.leader, key) },
+			func(key string) error { return b.leader.put(b.ctx, key) }
+	}
+	kv := must(quorum.Connect(b.ctx, strings.Join(b.addresses, ","), security()...)).KV(b.topic)
+	get = func(key string) error {
+		_, found, err := kv.Get(b.ctx, key)
+		if err == nil && !found {
+			return fmt.Errorf("a Get has not found %s", key)
+		}
+		return err
+	}
+	return get, func(key string) error { return errorOf(kv.Put(b.ctx, key, nextValue(), nil)) }
+}
+
 func (b bench) gets(n []float64) any {
 	b.loadTable(b.leader)
-	return closedLoop(int(n[1]), n[2], func() error {
-		return mustFind(b.ctx, b.leader, b.key(rand.IntN(int(n[0]))))
-	})
+	get, _ := b.library()
+	return closedLoop(int(n[1]), n[2], func() error { return get(b.key(rand.IntN(int(n[0])))) })
 }
 
 func (b bench) puts(n []float64) any {
-	return closedLoop(int(n[1]), n[2], func() error {
-		return b.leader.put(b.ctx, b.key(rand.IntN(int(n[0]))))
-	})
+	_, put := b.library()
+	return closedLoop(int(n[1]), n[2], func() error { return put(b.key(rand.IntN(int(n[0])))) })
 }
 
 func (b bench) lists(n []float64) any {

@@ -39,7 +39,7 @@ func serveFar(system string, addresses []string, valueBytes string) {
 			writes = append(writes, loop.Write(write))
 		}
 		return writes
-	})
+	}, nil)
 	if err != nil {
 		log.Fatal(err)
 	}

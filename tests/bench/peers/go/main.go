@@ -1,6 +1,7 @@
-// Command client puts load on etcd or on NATS JetStream, through their own libraries:
+// Command client puts load on etcd, NATS JetStream or Kafka, through their own libraries:
 //
 //	client far (etcd | nats) HOST:PORT,... VALUE_BYTES
+//	client jobs (etcd | kafka) HOST:PORT,...
 //	client etcd-election HOST:PORT,... TOPIC SHARDS TTL_SECONDS NAME
 //	client nats-backlog HOST:PORT,... (fill | create | drain) STREAMS WORD...
 //	client nats HOST:PORT,... failover
@@ -42,6 +43,10 @@ func main() {
 	}
 	if words := os.Args[1:]; len(words) == 4 && words[0] == "far" {
 		serveFar(words[1], strings.Split(words[2], ","), words[3])
+		return
+	}
+	if words := os.Args[1:]; len(words) == 3 && words[0] == "jobs" {
+		serveJobs(words[1], strings.Split(words[2], ","))
 		return
 	}
 	if words := os.Args[1:]; len(words) >= 5 && words[0] == "nats-backlog" {

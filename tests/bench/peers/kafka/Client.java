@@ -7,7 +7,6 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -26,7 +25,6 @@ import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AlterConfigOp;
 import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.NewTopic;
-import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.Callback;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -44,7 +42,6 @@ import org.apache.kafka.common.record.internal.SimpleRecord;
 import org.apache.kafka.common.requests.AbstractResponse;
 import org.apache.kafka.common.requests.ProduceRequest;
 import org.apache.kafka.common.requests.RequestHeader;
-import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
@@ -57,7 +54,7 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  * events=FILE names a file whose lines are taken in turn.
  *
  * <p>The line "fill RECORDS PARTITIONS", with such settings, writes a backlog into a new topic. The
- * line "drain RECORDS INTERVAL_MS" reads it in a new consumer group.
+ * line "create TOPIC" makes a topic of one partition. A line of JSON is a job for {@link Jobs}.
  */
 final class Client {
   // The keys and the size of the value are those of tests/bench/workload.h.
@@ -78,7 +75,6 @@ final class Client {
   private int topics;
   private int partitions;
   private int fetchers = 1;
-  private int groups;
   private volatile List<byte[]> events = List.of();
 
   private Client(String nodes) {
@@ -99,11 +95,16 @@ final class Client {
       client.failover(input);
       return;
     }
+    var jobs = new Jobs(client.cluster, KEYS);
     for (String line; (line = input.readLine()) != null; ) {
+      if (line.startsWith("{")) {
+        System.out.println(jobs.work(line));
+        continue;
+      }
       String[] words = line.split(" ");
       System.out.println(switch (words[0]) {
         case "fill" -> client.fill(words);
-        case "drain" -> client.drain(Integer.parseInt(words[1]), Integer.parseInt(words[2]));
+        case "create" -> client.create(words[1]);
         default -> client.measure(words);
       });
     }
@@ -157,31 +158,9 @@ final class Client {
     return "{\"topic\":\"" + topic + "\"}";
   }
 
-  /**
-   * With an interval of 0, each poll waits for its commit. The rate counts from the first batch, as
-   * in tests/bench/backlog_load.go, whose batches have the same limit.
-   */
-  private String drain(int records, int intervalMs) {
-    Map<String, Object> settings = new HashMap<>(cluster);
-    settings.putAll(Map.of("group.id", "group" + ++groups, "group.protocol", "consumer",
-        "auto.offset.reset", "earliest", "max.poll.records", 1000,
-        "enable.auto.commit", intervalMs > 0, "auto.commit.interval.ms", intervalMs));
-    var bytes = new ByteArrayDeserializer();
-    try (var consumer = new KafkaConsumer<>(settings, bytes, bytes)) {
-      consumer.subscribe(List.of(topic));
-      int first = 0;
-      while (first == 0) {
-        first = consumer.poll(Duration.ofSeconds(1)).count();
-      }
-      long began = System.nanoTime();
-      for (int read = first; read < records; read += consumer.poll(Duration.ofSeconds(1)).count()) {
-        if (intervalMs == 0) {
-          consumer.commitSync();
-        }
-      }
-      return "{\"records\":" + records + ",\"records_per_second\":"
-          + (records - first) * 1_000_000_000L / (System.nanoTime() - began) + "}";
-    }
+  private String create(String name) throws Exception {
+    admin.createTopics(List.of(new NewTopic(name, 1, (short) 3))).all().get();
+    return "{}";
   }
 
   /** The client's part of Peer.failover in tests/bench/driver/clusters.py. */

@@ -18,19 +18,34 @@ type Target struct {
 // acknowledged.
 type Write func(records int) error
 
+// A Worker does a Job on a topic.
+type Worker func(topic string, job Job, progress *Progress) error
+
 // Serve measures the loads that it reads as JSON. It answers each with "begin", "end" and a
-// line of JSON. It opens each target once, because that takes many round trips.
-func Serve(input io.Reader, output io.Writer, open func(Target) []Write) error {
+// line of JSON. It opens each target once, because that takes many round trips. An order with a
+// verb is a Job, whose answer is only the line of JSON.
+func Serve(input io.Reader, output io.Writer, open func(Target) []Write, work Worker) error {
 	opened := map[Target][]Write{}
 	for orders := json.NewDecoder(input); orders.More(); {
 		var order struct {
 			Target
+			Job
 			Outstanding, Records, Rate int
 			// In seconds.
 			Warmup, Length, Pause float64
 		}
 		if err := orders.Decode(&order); err != nil {
 			return err
+		}
+		if order.Verb != "" {
+			progress := Progress{began: time.Now()}
+			if err := work(order.Topic, order.Job, &progress); err != nil {
+				return err
+			}
+			if err := json.NewEncoder(output).Encode(progress.result()); err != nil {
+				return err
+			}
+			continue
 		}
 		if opened[order.Target] == nil {
 			opened[order.Target] = open(order.Target)

@@ -14,7 +14,7 @@ func TestATargetIsOpenedOnceForAllItsLoads(t *testing.T) {
 	err := Serve(strings.NewReader(order+order), &output, func(target Target) []Write {
 		opened = append(opened, target)
 		return []Write{func(int) error { time.Sleep(time.Millisecond); return nil }}
-	})
+	}, nil)
 	if err != nil || len(opened) != 1 || opened[0] != (Target{Topic: "t", Partitions: 1}) {
 		t.Fatalf("opened %v: %v", opened, err)
 	}

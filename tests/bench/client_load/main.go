@@ -1,11 +1,10 @@
-// Quorum's Go client in the runs `far`, `disks`, `producers` and `streams` of ./dev bench. It
-// shares loop.Serve with the peers' client.
+// Quorum's Go library in ./dev bench. It shares loop.Serve with the peers' client.
 //
-//	far_load HOST:PORT,... (VALUE_BYTES | FILE_OF_VALUES)
+//	client_load HOST:PORT,... [VALUE_BYTES | FILE_OF_VALUES]
 //
 // With one address, all calls go to that node. The client of a load is "append" for unary calls,
 // "go-producer", "go-shard", or "read" for linearizable reads of one record. Only the first two
-// take several records in a call.
+// take several records in a call. Jobs bring their own values.
 package main
 
 import (
@@ -118,18 +117,19 @@ func open(client *quorum.Client, target loop.Target) []loop.Write {
 }
 
 func main() {
-	if len(os.Args) != 3 {
-		log.Fatal("usage: far_load HOST:PORT,... (VALUE_BYTES | FILE_OF_VALUES)")
+	if len(os.Args) != 2 && len(os.Args) != 3 {
+		log.Fatal("usage: client_load HOST:PORT,... [VALUE_BYTES | FILE_OF_VALUES]")
 	}
 	var options []grpc.DialOption
 	if !strings.Contains(os.Args[1], ",") {
 		options = append(options, quorum.WithDirect())
 	}
 	client := must(quorum.Connect(ctx, os.Args[1], options...))
-	value = must(loop.Values(os.Args[2]))
+	value = must(loop.Values(append(os.Args, "256")[2]))
 	for i := range keys {
 		keys[i] = fmt.Appendf(nil, "k%07d", i)
 	}
+	jobs := library{client, map[string]*quorum.Producer{}, map[string]*quorum.KV{}}
 	must(0, loop.Serve(os.Stdin, os.Stdout,
-		func(target loop.Target) []loop.Write { return open(client, target) }))
+		func(target loop.Target) []loop.Write { return open(client, target) }, jobs.work))
 }

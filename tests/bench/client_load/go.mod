@@ -1,0 +1,3 @@
+module quorum/bench/client_load
+
+go 1.26.0

@@ -1,3 +1,0 @@
-module quorum/bench/far_load
-
-go 1.26.0
