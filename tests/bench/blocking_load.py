@@ -8,6 +8,7 @@ import functools
 import itertools
 import sys
 import time
+from collections.abc import Callable
 
 import quorum_client as quorum
 from python_job import OUTAGE_REST, Job
@@ -57,8 +58,10 @@ def work(client: quorum.Client, producer: quorum.Producer, kv: quorum.KV, job: J
         client.consume(topic, job.group, lambda batch: job.read(len(batch.records)),
                        until_end=True, store_interval=job.interval)
     else:
-        job.calls({"wait": append, "table": table, "list": lambda *_: len(kv.list("k")),
-                   "get": get, "put": put, "outage": outlast}[job.verb])
+        calls: dict[str, Callable[[bytes, bytes], int]] = {
+            "wait": append, "table": table, "list": lambda *_: len(kv.list("k")), "get": get,
+            "put": put, "outage": outlast}
+        job.calls(calls[job.verb])
 
 
 def main() -> None:

@@ -127,7 +127,7 @@ func fill(topics []string, partitions uint32, batches, size int) figures {
 
 // read replays a partition once, and adds the bytes of its values to `received` as they arrive.
 func read(node pb.LogServiceClient, topic string, partition uint32, received *atomic.Int64) error {
-	stream, err := node.Tail(ctx, &pb.TailRequest{Topic: topic, Partition: &partition,
+	stream, err := node.Tail(ctx, &pb.TailRequest{Topic: topic, Partition: &partition, StaleOk: true,
 		Start: &pb.TailRequest_Earliest{Earliest: true},
 		End:   &pb.TailRequest_UntilHighWatermark{UntilHighWatermark: true}})
 	for err == nil {

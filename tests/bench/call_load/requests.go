@@ -64,6 +64,16 @@ func bytesFields(values ...[]byte) (message []byte) {
 	return message
 }
 
+func (k callKind) request(topic, key string, value []byte) *request {
+	message := k.encode(topic, key, value)
+	prefix := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message)))
+	one := &request{path: k.path, body: append(prefix, message...)}
+	if k.writer != "" {
+		one.answerBytesMin = len(value)
+	}
+	return one
+}
+
 // requests returns one request for each key.
 func (k callKind) requests() []*request {
 	all := make([]*request, max(*topics, min(*keyCount, requestsBytesMax / *valueBytes)))
@@ -73,12 +83,7 @@ func (k callKind) requests() []*request {
 			name += fmt.Sprint(i % *topics)
 		}
 		rand.Read(value)
-		message := k.encode(name, fmt.Sprintf("%s/%07d", *topic, i), value)
-		prefix := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message)))
-		all[i] = &request{path: k.path, body: append(prefix, message...)}
-		if k.writer != "" {
-			all[i].answerBytesMin = len(value)
-		}
+		all[i] = k.request(name, fmt.Sprintf("%s/%07d", *topic, i), value)
 	}
 	return all
 }

@@ -19,6 +19,8 @@ from session import Session
 
 VALUE_BYTES = 256
 APPEND_RECORDS = 100
+# Those of `quorumctl consume --create`.
+GROUP_FLAGS = "--config=cleanup.policy=compact --config=lead.grace.ms=300"
 
 
 def append(cluster: Cluster, values: int | Path, load: Load, warmup: float, seconds: float) -> Run:
@@ -69,7 +71,7 @@ class Backlog:
     def group(self) -> Iterator[str]:
         self._groups += 1
         name = f"group{self._groups}"
-        create(self.one, name, f"--partitions={self.partitions} --config=cleanup.policy=compact")
+        create(self.one, name, f"--partitions={self.partitions} {GROUP_FLAGS}")
         yield name
         self.one.control(f"topic delete {name}")
 

@@ -6,6 +6,7 @@ import followers
 import goodput
 import groups
 import streams
+import tenants
 import width
 from far_cases import FAR_CASES
 from producer_cases import PRODUCER_CASES
@@ -16,7 +17,7 @@ CASES = {"far": FAR_CASES, "keys": KEY_CASES + FAULT_CASES,
          "outages": ("silence", "short-silence", "open-puts", "troubles"),
          "goodput": tuple(goodput.CASES), "producers": PRODUCER_CASES,
          "streams": tuple(streams.CASES), "groups": tuple(groups.CASES),
-         "tenants": ("control-plane",), "followers": tuple(followers.CASES),
+         "tenants": tuple(tenants.CASES), "followers": tuple(followers.CASES),
          "libraries": tuple(width.CASES),
          "consumers": ("takeover", "silent-node", "backlog", "stuck"),
          "locks": ("turns", "far-turns", "order", "frozen-waiter", "waiters"),

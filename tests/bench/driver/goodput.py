@@ -106,26 +106,28 @@ def _is_busy(run: Run) -> bool:
     return bool(sum(run["cpu_share_by_node"]) > BUSY_SHARE * len(call_load.NODE_CORES))
 
 
-def _sustained(one: KeyCluster, setting: Setting, call: str) -> Run:
+def _sustained(one: KeyCluster, setting: Setting, call: str, found: int) -> Run:
+    """Searches the best number of callers, unless an earlier round has found it."""
     # A whole number of commits, because slow ones answer their calls in bursts.
     seconds = 4 * FSYNC_MS / 1000 if setting.slow_fsyncs else min(0.7, one.seconds)
     best: Run = {RATE: 0}
-    callers = setting.callers
+    callers = found or setting.callers
     while callers <= CALLERS_MAX:
         run = _loop(one, setting, call, setting.warmup, seconds, callers=callers)
         one.session.tell(f"{call}, {callers:,} callers: {run[RATE]:,.0f} a second")
         is_level = run[RATE] < GROWTH_MIN * best[RATE]
-        best = max(run, best, key=lambda loop: loop[RATE])
+        best = max(run | {"callers": callers}, best, key=lambda loop: loop[RATE])
         if not best[RATE]:
             raise Failure(f"no call was answered in time: {run['failures']}")
-        if is_level:
+        if is_level or found:
             break
         callers *= 4
     return best
 
 
-def _measure(one: KeyCluster, setting: Setting, call: str) -> None:
-    sustained = _sustained(one, setting, call)
+def _measure(one: KeyCluster, setting: Setting, call: str, callers: int) -> int:
+    """Returns the callers that have sustained the rate."""
+    sustained = _sustained(one, setting, call, callers)
     limit = "fsyncs" if setting.slow_fsyncs and not _is_busy(sustained) else "CPU"
     if setting.silent_controller:
         one.cluster.nodes[CONTROLLER].popen.send_signal(signal.SIGSTOP)
@@ -145,7 +147,8 @@ def _measure(one: KeyCluster, setting: Setting, call: str) -> None:
         # The closed loops have missed the highest rate, so this was less than the wanted overload.
         rate = run[RATE]
     one.note("goodput", run | {"call": call, "limit": limit, "offered": offered, "sustained": rate,
-                               "ratio": run[RATE] / rate, "deadline": setting.deadline})
+                               "timely_share": run[RATE] / rate, "deadline": setting.deadline})
+    return int(sustained["callers"])
 
 
 def _case(setting: Setting, case: Case) -> None:
@@ -155,12 +158,13 @@ def _case(setting: Setting, case: Case) -> None:
     if setting.slow_fsyncs:
         lead.build_go("tests/bench/slow_sync.go", session.place.folder / "slow_sync")
     for call in (call for call in session.options.calls if call in setting.calls):
+        callers = dict.fromkeys(case.systems, 0)
         for system in session.turns([name for name in case.systems if name != "etcd"
                                      or setting.with_etcd and call != "append"]):
             with (session.attempt(f"{case.row(system)}, {call}"),
                   _started(case, system, setting, call) as one):
                 one.row += f", {call}"
-                _measure(one, setting, call)
+                callers[system] = _measure(one, setting, call, callers[system])
 
 
 def _renewals(case: Case) -> None:

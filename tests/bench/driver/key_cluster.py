@@ -26,6 +26,8 @@ class KeyCluster:
         self.case, self.session, self.cluster = case, case.session, cluster
         self.is_quorum = isinstance(cluster, Quorum)
         self.is_secure = isinstance(cluster, SecureQuorum)
+        # Further variables for the client, as NAME=VALUE.
+        self.environment: Sequence[str] = ()
         self.row = case.row(cluster.name)
         self.seconds = min(LOOP_SECONDS_MAX, self.session.options.seconds)
 
@@ -38,9 +40,14 @@ class KeyCluster:
     def create(self, topic: str, flags: str) -> None:
         self.control(f"topic create {topic} --replicas=3 {flags}")
 
+    def grant(self, topic: str, others: Sequence[dict[str, str]]) -> None:
+        if isinstance(self.cluster, SecureQuorum):
+            self.cluster.grant(topic, others)
+
     def client(self, topic: str, verb: str, *numbers: float) -> Process:
         return self.cluster.spawn(verb, [
-            "env", f"KEYS_LOAD_SECURE={self.cluster.folder if self.is_secure else ''}",
+            "env", *self.environment,
+            f"KEYS_LOAD_SECURE={self.cluster.folder if self.is_secure else ''}",
             self.session.place.folder / "keys_load", "quorum" if self.is_quorum else "etcd",
             self.cluster.addresses(0), topic, verb, *numbers], True)
 

@@ -7,6 +7,7 @@ import key_faults
 from clusters import NODES, Cluster
 from key_cluster import Case, KeyCluster, run_cases
 from processes import Failure, rss_bytes
+from secure import full_table
 from session import Session
 from tables import RATE, figure
 
@@ -34,10 +35,10 @@ def _calls(case: Case) -> None:
 def _tls(case: Case) -> None:
     if not case.sides:
         return
-    # The client's grant covers this name.
     topic = "bench-keys"
     with case.side_by_side("quorum", "secure", **{topic: "--keys"}) as clusters:
         for one in clusters:
+            one.grant("bench-*", full_table())
             one.call(topic, "fill", CALLED_KEYS)
         for verb in case.session.turns(["get", "put"]):
             plain, secured = (

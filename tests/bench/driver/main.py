@@ -174,12 +174,9 @@ def _measure(options: argparse.Namespace) -> list[str]:
     results.append(options.results, _facts(options, sides, peers) | {"missing": missing})
     session = Session(options, Place(options.dir.resolve(), options.base_port), sides, peers)
     session.tell(f"the results go to {options.results}")
-    rounds = options.rounds
     for name, function in RUNS.items():
         if name in options.runs and ("quorum" in options.systems or name in PEERS_OF):
             session.round = 1
-            # The page has one round of goodput, because each begins with a long search.
-            options.rounds = 1 if options.save and name == "goodput" else rounds
             with session.attempt(name):
                 function(session)
     return session.failures
@@ -194,8 +191,10 @@ def _save(measured: list[Run]) -> None:
 
 
 def _save_only(measured: list[Run], names: list[str]) -> None:
-    PAGE.write_text(pages.fill_only(PAGE.read_text("utf-8"), measured, names), "utf-8")
-    print(f"dev: saved in {PAGE}", file=sys.stderr)
+    texts = pages.fill_only([page.read_text("utf-8") for page in (PAGE, README)], measured, names)
+    for path, text in zip((PAGE, README), texts, strict=True):
+        path.write_text(text, "utf-8")
+    print(f"dev: saved {', '.join(names)} in {PAGE} and {README}", file=sys.stderr)
 
 
 def main() -> int:

@@ -19,7 +19,7 @@ from width import VERBS
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
 DEFAULT_RUNS = tuple(page_rows.RUNS)
 OTHER_RUNS = ("load", "syncs", "instructions", "lead", "tables", "relayed", "overload", "replays",
-              "backups", "disks", "outages", "history", "groups", "followers", "libraries")
+              "backups", "disks", "outages", "history", "groups")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # Each saved figure is the median of at least so many rounds.
 SAVED_ROUNDS_MIN = 3
@@ -206,7 +206,7 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
         help="also writes the chart and all tables of docs/benchmarks.md and README.md. It writes "
              "nothing while --results lacks one of their figures")
     add("--save-only", type=_names(list(page_rows.TABLES)), metavar="LIST",
-        help="with --report, writes only these tables of docs/benchmarks.md, each with a note on "
+        help="with --report, writes only these tables of both pages, each with a note on "
              f"its build and machine: {', '.join(page_rows.TABLES)}")
     options = parser.parse_args(arguments)
     if options.save_only and (options.save or not options.report):

@@ -2,18 +2,24 @@
 
 from dataclasses import asdict, dataclass, field, replace
 
+import followers
+import width
+from call_load import CALLS
 from clusters import Kafka, Load
 from keys import MANY_CALLERS, WATCHERS
 from processes import Run
 from producer_cases import DEEP, LIBRARIES, RTT_MS
+from report_width import CPU
 from tables import CLIENTS, RATE
+from tenants import PREFIX_ENTRIES
 from writers import BATCHES, CROWD, ONE, SPREAD
 
 RUNS = {"writers": (), "kills": (), "many": (), "producers": ("near-deep", "far-paced"),
         "far": ("hot", "open", "traffic"), "keys": ("calls",), "leases": ("locks", "import"),
-        "consumers": ("takeover", "backlog"), "locks": ("turns",), "goodput": ("fast-disks",),
+        "consumers": ("takeover", "backlog"), "locks": ("turns",),
+        "goodput": ("fast-leader", "fast-disks"), "followers": tuple(followers.CASES),
         "streams": ("events", "random", "event-bytes", "one-backlog", "wide-backlog"),
-        "tenants": ("control-plane",)}
+        "tenants": ("control-plane", "prefixes"), "libraries": ("width",)}
 # Kafka's producer batches concurrent records. The other peers get a request for each.
 UNBATCHED, BATCHED = ("etcd", "nats"), ("kafka", Kafka.NO_FSYNC)
 ETCD, KAFKA, ALL = ("etcd",), ("kafka",), UNBATCHED + BATCHED
@@ -44,15 +50,30 @@ def _writers(label: str, client: str, load: Load, peers: tuple[str, ...], *more:
                 1 if name.endswith("_ms") else 0, _under(load)) for name in (RATE, *more)]
 
 
+def _at_any_node(label: str, figure: str, kind: str, call: str, digits: int = 0) -> list[Row]:
+    """The row of the leader, and that of a follower. CALL stands for the call's name."""
+    places = ([{"part": part, "call": call} for part in RUNS["goodput"]] if kind == "goodput" else
+              [{"run": f"{kind}_{call}_{place}"} for place in followers.PLACES])
+    return [Row(label.replace("CALL", call.title()), figure, place,
+                () if call == "append" else ETCD, digits) for place in places]
+
+
+def _libraries(figure: str) -> list[Row]:
+    return [Row("", figure, {"run": f"{verb}_{size}", "library": library},
+                tuple(peer for peer, verbs in width.PEER_VERBS.items()
+                      if verb in verbs and (peer, library) in width.PEER_CLIENTS))
+            for library in width.LIBRARIES for verb in width.VERBS for size in width.sizes_of(verb)]
+
+
+_RATES = [row for call in CALLS for row in _at_any_node("CALLs/s", RATE, "busy", call)]
 _UNARY = _writers("1,000 writers", "append", CROWD, UNBATCHED, "p99_ms", "record_cpu_us")
 _BUSY = _writers("1,000 writers", "producer", CROWD, ALL, "p99_ms", "record_cpu_us", "rss_mib")
 _WIDE = _writers("1,000 partitions", "producer", SPREAD[1000], BATCHED, "record_cpu_us")
-_PUTS = Row(f"Puts/s, {MANY_CALLERS} callers", RATE, {"run": f"put_{MANY_CALLERS}"}, ETCD)
 _FAILOVERS = [Row(f"failover if the {what} dies, ms", "next_commit_ms",
                   {"run": "gap", "frozen": what == "machine"}, UNBATCHED + KAFKA)
               for what in ("process", "machine")]
 
-SUMMARY = [_PUTS, replace(_UNARY[0], label="records/s, 1,000 callers, a call each"),
+SUMMARY = [replace(_UNARY[0], label="records/s, 1,000 callers, a call each"),
            replace(_BUSY[0], label="Producer records/s, 1,000 outstanding"),
            replace(_WIDE[0], label="Producer records/s, 1,000 partitions"), *_FAILOVERS]
 # By the names of their markers.
@@ -94,9 +115,15 @@ TABLES = {
     "tenants": [
         Row("a write of the API to the owner's committed status, p50 ms", "status_ms",
             {"run": "status"}, ETCD, 2),
-        Row("two Puts in a row, p50 ms", "two_puts_ms", {"run": "status"}, ETCD, 2)],
+        Row("two Puts in a row, p50 ms", "two_puts_ms", {"run": "status"}, ETCD, 2),
+        Row("a shard's compare-and-set over its Put", "compare_ratio", {"run": "writes"}, (), 2),
+        *(Row(label, f"{name}_ratio", {"run": "access"}, (), 2) for name, label in (
+            ("topic_get", f"a Get with {PREFIX_ENTRIES:,} prefix entries over one with none"),
+            ("topic_put", "… a Put"), ("tenant_get", "… a tenant's Get"),
+            ("tenant_put", "… a tenant's Put")))],
     "keys": [
-        Row("Puts/s, 1 caller", RATE, {"run": "put_1"}, ETCD), _PUTS,
+        Row("Puts/s, 1 caller", RATE, {"run": "put_1"}, ETCD),
+        Row(f"Puts/s, {MANY_CALLERS} callers", RATE, {"run": f"put_{MANY_CALLERS}"}, ETCD),
         Row("Gets/s, 1 caller", RATE, {"run": "get_1"}, ETCD),
         Row(f"Gets/s, {MANY_CALLERS} callers", RATE, {"run": f"get_{MANY_CALLERS}"}, ETCD)],
     "leases": [
@@ -123,13 +150,25 @@ TABLES = {
         *(Row(f"{name} Producer on one partition, p50 ms", "p50_ms",
               {"part": "far-paced", "library": library}, digits=1)
           for library, name in LIBRARIES.items())],
+    "followers": [*_RATES, *(
+        row for label, kind, digits in (("a lone CALL, p50 ms", "lone", 2),
+                                        (f"a lone CALL at {RTT_MS} ms, p50 ms", "far", 1))
+        for call in CALLS for row in _at_any_node(label, "p50_ms", kind, call, digits))],
     "goodput": [
-        Row(f"{call.title()}: {{sustained:,.0f}}/s sustained, {{offered:,.0f}}/s offered; timely "
-            "answers/s", "timely_per_second", {"part": "fast-disks", "call": call})
-        for call in ("put", "append", "get")],
+        row for call in CALLS for label, figure, digits in (
+            ("CALLs/s, sustained", "sustained", 0),
+            ("… share that is answered within {deadline:g} s", "timely_share", 2),
+            ("… a node's peak MiB", "peak_mib", 0))
+        for row in _at_any_node(label, figure, "goodput", call, digits)],
+    "headline": [*_RATES, *(row for call in ("put", "get") for row in _at_any_node(
+        "timely CALLs in an overload, share of the usual rate", "timely_share", "goodput", call,
+        2))],
+    "library_cpu": _libraries(CPU), "library_rates": _libraries(RATE),
     "idle": [
         Row("{partitions:,} idle partitions, % of a core per node", "percent", {"run": "many"},
             digits=1),
         Row("… RSS per replica, KiB", "replica_kib", {"run": "many"}, digits=1),
         Row("… restart of a node after `kill -9`, s", "seconds", {"run": "ready"}, digits=1)],
 }
+# These have a column for the leader and one for a follower, or a row for each client.
+BY_PLACE, BY_CLIENT = ("followers", "goodput", "headline"), ("library_cpu", "library_rates")

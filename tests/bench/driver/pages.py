@@ -8,15 +8,16 @@ import re
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 
+import report_width
 from clusters import PEERS
 from options import SAVED_ROUNDS_MIN
-from page_rows import ALL, SUMMARY, TABLES, Row
+from page_rows import ALL, BY_CLIENT, BY_PLACE, SUMMARY, TABLES, Row
 from processes import Failure, Run
 from tables import NAMES, RATE, cell, marked, median, table
 
 END = "<!-- end -->"
 # These flags select what is measured, and do not change how.
-_SELECTION = r" --(against|runs|cases|systems|writers-on|libraries)[= ]\S+"
+_SELECTION = r" --(against|runs|cases|systems|writers-on|libraries|verbs|calls)[= ]\S+"
 # A section whose end marker is lost must not take the next section with it.
 _SECTION = re.compile(rf"(?s)(<!-- measured: (\w+) -->)(?:(?!<!-- measured: ).)*?{END}")
 
@@ -29,11 +30,11 @@ def _group(runs: Sequence[Run], row: Row, system: str) -> list[Run]:
 
 def _gaps(runs: Sequence[Run], names: Iterable[str]) -> Iterator[str]:
     for name in names:
-        rounds = 1 if name == "goodput" else SAVED_ROUNDS_MIN
         for row in TABLES[name]:
             for system in ("quorum", *row.peers):
-                if (count := len(_group(runs, row, system))) < rounds:
-                    yield f"{name}: {NAMES[system]} has {count} of {rounds} rounds for {row.ours}"
+                if (count := len(_group(runs, row, system))) < SAVED_ROUNDS_MIN:
+                    yield (f"{name}: {NAMES[system]} has {count} of {SAVED_ROUNDS_MIN} rounds for "
+                           f"{row.ours}")
 
 
 def _rivals(runs: Sequence[Run], row: Row) -> dict[str, float]:
@@ -52,11 +53,19 @@ def _cell(runs: Sequence[Run], row: Row, system: str) -> str:
     return marked(median(group, row.figure), _rivals(runs, row).values(), row.figure, row.digits)
 
 
-def _table(runs: Sequence[Run], rows: Sequence[Row]) -> list[str]:
+def _table(runs: Sequence[Run], name: str) -> list[str]:
+    def label(row: Row) -> str:
+        return row.label.format_map(_group(runs, row, "quorum")[0])
+
+    rows = TABLES[name]
+    if name in BY_CLIENT:
+        return report_width.matrix(runs, rows[0].figure)
     systems = ["quorum", *(peer for peer in ALL if any(peer in row.peers for row in rows))]
-    return table(["", *(NAMES[system] for system in systems)],
-                 ([row.label.format_map(_group(runs, row, "quorum")[0]),
-                   *(_cell(runs, row, system) for system in systems)] for row in rows))
+    places = ("'s leader", "'s follower") if name in BY_PLACE else ("",)
+    lines = (rows[first:first + len(places)] for first in range(0, len(rows), len(places)))
+    return table(["", *(NAMES[system] + place for system in systems for place in places)],
+                 ([label(line[0]), *(_cell(runs, row, one) for one in systems for row in line)]
+                  for line in lines))
 
 
 def _summary(runs: Sequence[Run]) -> list[str]:
@@ -95,7 +104,7 @@ def fill(pages: Sequence[str], runs: Sequence[Run]) -> list[str]:
     if gaps := list(dict.fromkeys(_gaps(runs, TABLES))):
         raise Failure("\n  ".join(["nothing is saved, because figures are missing. Measure them "
                                    "with --save, --runs and the same --results:", *gaps]))
-    sections = {name: _table(runs, rows) for name, rows in TABLES.items()}
+    sections = {name: _table(runs, name) for name in TABLES}
     sections |= {"summary": _summary(runs), "setup": _setup(runs), "warmup": _warmup(runs)}
     if wrong := {name for page in pages for _, name in _SECTION.findall(page)} ^ set(sections):
         raise Failure(f"nothing is saved, because the markers of {', '.join(sorted(wrong))} are "
@@ -122,12 +131,12 @@ def _note(runs: Sequence[Run], rows: Sequence[Row]) -> list[str]:
                          140, break_on_hyphens=False)
 
 
-def fill_only(page: str, runs: Sequence[Run], names: Sequence[str]) -> str:
-    """Returns the page with only these tables replaced."""
+def fill_only(pages: Sequence[str], runs: Sequence[Run], names: Sequence[str]) -> list[str]:
+    """Returns the pages with only these tables replaced."""
     if gaps := list(dict.fromkeys(_gaps(runs, names))):
         raise Failure("\n  ".join(["nothing is saved, because figures are missing:", *gaps]))
-    if lost := set(names) - {name for _, name in _SECTION.findall(page)}:
+    if lost := set(names) - {name for page in pages for _, name in _SECTION.findall(page)}:
         raise Failure(f"nothing is saved, because the markers of {', '.join(sorted(lost))} are "
                       "missing")
-    return _replace(page, {name: [*_table(runs, TABLES[name]), "", *_note(runs, TABLES[name])]
-                           for name in names})
+    sections = {name: [*_table(runs, name), "", *_note(runs, TABLES[name])] for name in names}
+    return [_replace(page, sections) for page in pages]

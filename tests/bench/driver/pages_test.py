@@ -6,6 +6,7 @@ import pages
 from page_rows import TABLES
 from processes import Failure
 from report_test import FACTS
+from tables import RATE
 
 VERSIONS = {"quorum": "1.0 (commit 4567def)", "etcd": "3.7", "nats": "2.1", "kafka": "4.4"}
 FIGURES = {"quorum": 20, "etcd": 10, "nats": 30, "kafka": 15, "kafka-no-fsync": 90}
@@ -16,17 +17,17 @@ PAGE = "\nProse.\n".join(f"<!-- measured: {name} -->\nstale\n{pages.END}"
 def measured():
     """Three rounds for each cell. All figures of a system have the same median."""
     rows = [row for table in TABLES.values() for row in table]
-    common = dict.fromkeys(("calls", "records", "partitions", "clients", "sustained", "offered",
+    common = dict.fromkeys(("calls", "records", "partitions", "clients", "sustained", "deadline",
                             "tuning", "warmup_seconds", "compiler_cpu_share"), 1000)
-    common["facts"] = FACTS | {"versions": VERSIONS}
+    common |= {"run": "", "facts": FACTS | {"versions": VERSIONS}}
     cells = [(row.ours if system == "quorum" else row.theirs or row.ours) | {"system": system}
              for row in rows for system in ("quorum", *row.peers)]
     return [common | cell | {row.figure: FIGURES[cell["system"]] + more for row in rows}
             for cell in {str(cell): cell for cell in cells}.values() for more in (-1, 0, 50)]
 
 
-def cells(label):
-    page, = pages.fill([PAGE], measured())
+def cells(label, page=""):
+    page = page or pages.fill([PAGE], measured())[0]
     line = next(line for line in page.splitlines() if line.startswith(f"| {label}"))
     return [cell.strip() for cell in line.split("|")[2:-1]]
 
@@ -45,6 +46,13 @@ class SaveTest(unittest.TestCase):
         self.assertEqual(cells("renewals/s"), ["20", "10"])
         self.assertEqual(cells("CPU µs of a renewal"), ["**20**", "10"])
 
+    def test_more_timely_answers_are_no_loss(self):
+        self.assertEqual(cells("… share that is answered"), ["20.00", "20.00", "10.00", "10.00"])
+        self.assertEqual(cells("… a node's peak MiB"), ["**20**", "**20**", "10", "10"])
+
+    def test_a_client_of_a_peer_has_only_its_own_verbs(self):
+        self.assertEqual(cells("franz-go"), ["15; 15", "-", "15; 15", "15; 15", *"----"])
+
     def test_the_summary_names_the_best_rival(self):
         self.assertEqual(cells("records/s, 1,000 callers"), ["**20**", "30", "JetStream"])
         self.assertEqual(cells("Producer records/s, 1,000 partitions"), ["20", "15", "Kafka"])
@@ -58,12 +66,20 @@ class SaveTest(unittest.TestCase):
 
 class SaveOnlyTest(unittest.TestCase):
     def setUp(self):
-        self.runs = [run for run in measured() if run.get("run") == "status"]
+        self.runs = [run for run in measured()
+                     if run["run"] in ("put_1", "put_64", "get_1", "get_64")]
 
     def test_one_table_needs_only_its_runs_and_names_their_build(self):
-        page = pages.fill_only(PAGE, self.runs, ["tenants"])
+        page, = pages.fill_only([PAGE], self.runs, ["keys"])
         self.assertEqual(page.count("stale"), PAGE.count("stale") - 1)
         self.assertIn("with Quorum 1.0 and etcd 3.7, on", page)
+
+    def test_a_follower_stands_beside_its_leader_on_either_page(self):
+        runs = [run | {RATE: run[RATE] + 100 * run["run"].endswith("follower")}
+                for run in measured()]
+        other, readme = pages.fill_only(["stale", PAGE], runs, ["headline"])
+        self.assertEqual((other, cells("Gets/s", readme)), ("stale", ["20", "120", "10", "110"]))
+        self.assertEqual(cells("Appends/s", readme), ["20", "120", "-", "-"])
 
     def test_missing_rounds_a_lost_marker_and_two_builds_are_refused(self):
         first, *others = self.runs
@@ -71,7 +87,7 @@ class SaveOnlyTest(unittest.TestCase):
         for page, runs, text in ((PAGE, others, "2 of 3 rounds"), ("", self.runs, "markers of"),
                                  (PAGE, [older, *others], "different builds")):
             with self.assertRaisesRegex(Failure, text):
-                pages.fill_only(page, runs, ["tenants"])
+                pages.fill_only([page], runs, ["keys"])
 
 
 class RefusalTest(unittest.TestCase):

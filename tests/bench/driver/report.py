@@ -140,8 +140,8 @@ SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] =
     ("kafka", "Kafka's producer", "events random event-bytes", report_ratios.kafka),
     ("groups", "Consumer groups", " ".join(CASES["groups"]),
      partial(report_ratios.lines, report_ratios.GROUPS)),
-    ("tenants", "A control plane", "control-plane",
-     partial(report_ratios.lines, report_ratios.TENANTS)),
+    ("tenants", "A control plane", " ".join(CASES["tenants"]),
+     partial(report_ratios.lines, report_ratios.TENANTS + report_ratios.PREFIXES)),
     ("instructions", "Instructions of an append", "instructions", _instructions),
     ("syncs", "Syncs before the answer", "syncs", _syncs),
 ]

@@ -22,8 +22,8 @@ def _rows(runs: Sequence[Run]) -> Iterator[list[str]]:
                 yield [setting.label, call.title(), who,
                        ", ".join(sorted({run["limit"] for run in group})),
                        *(cell(group, figure, 0) for figure in ("sustained", "offered", RATE)),
-                       spread(group, "ratio", 2), _failures(group), cell(group, "peak_mib", 0),
-                       cell(group, "client_cpu_share", 2)]
+                       spread(group, "timely_share", 2), _failures(group),
+                       cell(group, "peak_mib", 0), cell(group, "client_cpu_share", 2)]
 
 
 def lines(runs: Sequence[Run]) -> list[str]:

@@ -8,6 +8,7 @@ from followers import CALLERS, PLACES
 from processes import Run
 from producer_cases import RTT_MS
 from tables import NAMES, RATE, figure, median, number, of_kind, spread, table
+from tenants import PREFIX_ENTRIES
 
 
 @dataclass(frozen=True)
@@ -70,6 +71,10 @@ TENANTS = [
         ("a write to its status / two Puts", "status", "status_ms", "two_puts_ms", "quorum", ""),
         ("… in etcd", "status", "status_ms", "two_puts_ms", "etcd", ""),
         ("a write to its status / in etcd", "status", "status_ms", "", "quorum", "etcd"))]
+PREFIXES = [
+    Ratio(f"{label} {call.title()} with {PREFIX_ENTRIES:,} prefix entries / with one entry, p50 ms",
+          "prefixes", "access", f"{caller}_{call}_ms", 3, "", "", f"base_{call}_ms")
+    for caller, label in (("topic", "a"), ("tenant", "a tenant's")) for call in ("get", "put")]
 RENEWALS = [Ratio(f"{label}, {place}", "renewals", kind, name)
             for kind, place in (("leader", "at the leader"), ("follower", "through a follower"))
             for name, label in (("timely_percent", "% of renewals in time"),

@@ -129,7 +129,7 @@ class GoodputTest(unittest.TestCase):
     def test_a_collapse_in_one_round_and_the_commonest_failures_are_shown(self):
         runs = [{"run": "goodput", "part": "slow-disks", "call": "put", "limit": "fsyncs",
                  "sustained": 1000, "offered": 3000, "timely_per_second": rate,
-                 "ratio": rate / 1000, "failures": failures, "peak_mib": 200,
+                 "timely_share": rate / 1000, "failures": failures, "peak_mib": 200,
                  "client_cpu_share": 0.1}
                 for rate, failures in ((900, {"THROTTLED": 2}), (0, {"DeadlineExceeded": 1}),
                                        (800, {"THROTTLED": 1}))]

@@ -1,4 +1,4 @@
-"""The cluster of the case `tls`, with TLS, a JWT and a full table of grants."""
+"""The clusters of the cases `tls` and `prefixes`, with TLS, JWTs and grants."""
 
 import base64
 import json
@@ -12,6 +12,8 @@ from clusters import NODES, Place, Programs, Quorum
 from processes import Failure
 
 GRANTS = 10_000
+# Those that SecureQuorum.grant adds.
+OWN_GRANTS = 3
 ISSUER = "https://issuer.test"
 AUDIENCE = "quorum"
 
@@ -28,8 +30,15 @@ def _base64url(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
 
 
+def full_table() -> list[dict[str, str]]:
+    """Half of these grants are the client's own, so that both look-ups have a choice."""
+    return [{"principal": "jwt:bench" if n % 2 else f"jwt:team-{n}-*", "role": "write",
+             "topic": f"team-{n}-*"} for n in range(GRANTS - OWN_GRANTS)]
+
+
 class SecureQuorum(Quorum):
-    """All connections have TLS. The client is jwt:bench, and shows no certificate."""
+    """All connections have TLS. The client is jwt:bench or jwt:tenant, and shows no certificate.
+    """
 
     peer_ports = 20
 
@@ -37,26 +46,26 @@ class SecureQuorum(Quorum):
         super().__init__(replace(programs, name="secure"), place)
         self.quorumctl = quorumctl
 
-    def _make_token(self) -> None:
+    def _make_tokens(self) -> None:
         """Signs with RS256, as Kubernetes does."""
         key = self.folder / "issuer.key"
         _run("openssl", "genrsa", "-out", key, "2048")
         modulus = _run("openssl", "rsa", "-in", key, "-noout", "-modulus").decode().split("=")[1]
         public = {"kid": "one", "kty": "RSA", "n": _base64url(bytes.fromhex(modulus)), "e": "AQAB"}
         (self.folder / "jwks.json").write_text(json.dumps({"keys": [public]}))
-        claims = {"iss": ISSUER, "aud": AUDIENCE, "sub": "bench", "exp": int(time.time()) + 86400}
-        signed = ".".join(_base64url(json.dumps(part).encode())
-                          for part in ({"alg": "RS256", "kid": "one"}, claims))
-        signature = _run("openssl", "dgst", "-sha256", "-sign", key, stdin=signed.encode())
-        (self.folder / "token").write_text(f"{signed}.{_base64url(signature)}\n")
+        for subject in ("bench", "tenant"):
+            claims = {"iss": ISSUER, "aud": AUDIENCE, "sub": subject,
+                      "exp": int(time.time()) + 86400}
+            signed = ".".join(_base64url(json.dumps(part).encode())
+                              for part in ({"alg": "RS256", "kid": "one"}, claims))
+            signature = _run("openssl", "dgst", "-sha256", "-sign", key, stdin=signed.encode())
+            (self.folder / f"token-{subject}").write_text(f"{signed}.{_base64url(signature)}\n")
 
-    def _grant(self) -> None:
-        """Half of the other grants are the client's own, so that both look-ups have a choice."""
+    def grant(self, topic: str, others: Sequence[dict[str, str]]) -> None:
+        """Gives the topic to jwt:bench, and adds the other grants."""
         grants = [{"principal": "cn:admin", "role": "admin"},
                   {"principal": "jwt:bench", "role": "observe"},
-                  {"principal": "jwt:bench", "role": "manage", "topic": "bench-*"}]
-        grants += [{"principal": "jwt:bench" if n % 2 else f"jwt:team-{n}-*", "role": "write",
-                    "topic": f"team-{n}-*"} for n in range(GRANTS - len(grants))]
+                  {"principal": "jwt:bench", "role": "manage", "topic": topic}, *others]
         _run(self.quorumctl, "access", "apply", "-", f"--tls-dir={self.folder}/pki/admin",
              f"--bootstrap={self.addresses(self.client_ports)}",
              stdin=json.dumps({"grants": grants}).encode())
@@ -64,9 +73,8 @@ class SecureQuorum(Quorum):
     def set_up(self) -> None:
         _run(self.quorumctl, "certs", "init", f"--dir={self.folder}/pki", "--cluster-id=bench",
              *(f"--node={node}=127.0.0.1" for node in NODES))
-        self._make_token()
+        self._make_tokens()
         super().set_up()
-        self._grant()
 
     def format_flags(self) -> Sequence[str]:
         return ["--admin=cn:admin"]

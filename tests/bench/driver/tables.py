@@ -53,7 +53,7 @@ def number(value: float | None, digits: int) -> str:
 
 def marked(ours: float | None, peers: Iterable[float | None], name: str, digits: int) -> str:
     """Quorum's figure, in bold if a peer has a better one. Rates and shares should be high."""
-    sign = -1 if name.endswith(("per_second", "least_share")) else 1
+    sign = -1 if name.endswith(("per_second", "least_share", "sustained", "timely_share")) else 1
     lost = ours is not None and any(
         peer is not None and sign * round(peer, digits) < sign * round(ours, digits)
         for peer in peers)

@@ -78,7 +78,7 @@ class Player:
     def run(self, job: Job) -> Run:
         if job.verb == "group":
             job = replace(job, group=f"group-{self.library}-{next(self._groups)}")
-            self.one.create(job.group, "--config=cleanup.policy=compact")
+            self.one.create(job.group, backlogs.GROUP_FLAGS)
         if not self.one.is_quorum or job.verb not in ("get", "put"):
             return job.run(self.process)
         before = _calls_at_followers(self.one.cluster)

@@ -60,14 +60,16 @@ func (b bench) library() (get, put func(key string) error) {
 			func(key string) error { return b.leader.put(b.ctx, key) }
 	}
 	kv := must(quorum.Connect(b.ctx, strings.Join(b.addresses, ","), security()...)).KV(b.topic)
-	get = func(key string) error {
-		_, found, err := kv.Get(b.ctx, key)
-		if err == nil && !found {
-			return fmt.Errorf("a Get has not found %s", key)
-		}
-		return err
+	return func(key string) error { return mustGet(b.ctx, kv, key) },
+		func(key string) error { return errorOf(kv.Put(b.ctx, key, nextValue(), nil)) }
+}
+
+func mustGet(ctx context.Context, kv *quorum.KV, key string) error {
+	_, found, err := kv.Get(ctx, key)
+	if err == nil && !found {
+		return fmt.Errorf("a Get has not found %s", key)
 	}
-	return get, func(key string) error { return errorOf(kv.Put(b.ctx, key, nextValue(), nil)) }
+	return err
 }
 
 func (b bench) gets(n []float64) any {

@@ -239,6 +239,7 @@ var verbs = map[string]struct {
 	"tenant-writes": {"TENANTS SECONDS", bench.ownerWrites},
 	"tenant-list":   {"TENANTS SECONDS", bench.tenantLists},
 	"tenant-status": {"TENANTS SECONDS", bench.statuses},
+	"tenant-access": {"TENANTS SECONDS", bench.prefixAccess},
 	"flooded-renew": {"NODE ITS_PID DEADLINE WARMUP SECONDS", bench.floodedRenewals},
 }
 

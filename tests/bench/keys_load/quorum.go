@@ -39,13 +39,14 @@ func (b bearer) GetRequestMetadata(context.Context, ...string) (map[string]strin
 	return map[string]string{"authorization": "Bearer " + string(b)}, nil
 }
 
-func security() []grpc.DialOption {
-	folder := os.Getenv("KEYS_LOAD_SECURE")
+func security() []grpc.DialOption { return securityOf(os.Getenv("KEYS_LOAD_SECURE"), "bench") }
+
+func securityOf(folder, subject string) []grpc.DialOption {
 	if folder == "" {
 		return []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}
 	}
 	tls := must(credentials.NewClientTLSFromFile(folder+"/pki/ca/ca.crt", ""))
-	token := bearer(strings.TrimSpace(string(must(os.ReadFile(folder + "/token")))))
+	token := bearer(strings.TrimSpace(string(must(os.ReadFile(folder + "/token-" + subject)))))
 	return []grpc.DialOption{grpc.WithTransportCredentials(tls), grpc.WithPerRPCCredentials(token)}
 }
 

@@ -34,10 +34,12 @@ func anyOf(tenants float64) int { return rand.IntN(int(tenants)) }
 func withStatus(spec []byte) []byte { return slices.Concat(statusMark, spec[len(statusMark):]) }
 
 // alternate makes one call at a time, of each kind in turn, and returns the median time of each.
-func alternate(length float64, calls map[string]func()) figures {
+// The order changes, because a call leaves work to the next one.
+func alternate(length float64, calls map[string]func()) map[string]float64 {
 	names, times := slices.Sorted(maps.Keys(calls)), map[string][]time.Duration{}
 	for begin := time.Now().Add(warmup); len(times) == 0 || time.Since(begin) < seconds(length); {
 		isMeasured := time.Now().After(begin)
+		rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 		for _, name := range names {
 			began := time.Now()
 			if calls[name](); isMeasured {
@@ -45,7 +47,7 @@ func alternate(length float64, calls map[string]func()) figures {
 			}
 		}
 	}
-	medians := figures{}
+	medians := map[string]float64{}
 	for name, all := range times {
 		slices.Sort(all)
 		medians[name] = all[len(all)/2].Seconds() * 1000
@@ -111,7 +113,7 @@ func (b bench) own(changed func(key string, value []byte)) map[string]*quorum.Sh
 // ownerWrites remembers what it has set, because the table may be behind.
 func (b bench) ownerWrites(n []float64) any {
 	shards, stored := b.own(func(string, []byte) {}), map[string][]byte{}
-	return alternate(n[1], map[string]func(){
+	times := alternate(n[1], map[string]func(){
 		"put_ms": func() {
 			key := object(anyOf(n[0]), 0)
 			must(shards[key].Put(b.ctx, key, withStatus(nextValue())))
@@ -125,6 +127,8 @@ func (b bench) ownerWrites(n []float64) any {
 			stored[key] = withStatus(nextValue())
 			must(shards[key].CompareAndSet(b.ctx, key, old, stored[key]))
 		}})
+	times["compare_ratio"] = times["compare_ms"] / times["put_ms"]
+	return times
 }
 
 // The owners answer each new spec with a status, and ignore the keys with this suffix.

@@ -419,6 +419,10 @@ class BenchmarkLoopsTest(unittest.TestCase):
         subprocess.run(["go", "test"], cwd=f"{ROOT}/tests/bench/peers/go/loop", check=True,
                        env=dict(os.environ, GO111MODULE="off"))
 
+    def test_the_generator_of_bare_calls(self):
+        subprocess.run(["go", "test", "-buildvcs=false"], cwd=f"{ROOT}/tests/bench/call_load",
+                       check=True)
+
 
 class CommandLineTest(unittest.TestCase):
     """Tools that need no stubs, because they get the schemas from the nodes."""

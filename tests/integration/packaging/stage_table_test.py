@@ -25,6 +25,7 @@ WHOLE = ("client/go/", "client/java/src/test/", "client/python/tests/")
 # Go and Java name these by their folder or class, in the scripts of tests/integration/clients.
 NAMED_BY = {"client/examples/go/controlplane/": "./controlplane",
             "client/examples/go/locks/": "./locks", "tests/bench/peers/go/loop/": "peers/go/loop",
+            "tests/bench/call_load/": "tests/bench/call_load",
             "tests/bench/peers/kafka/LoopTest.java": "LoopTest",
             "tests/valkeyrie/": "tests/valkeyrie"}
 
