@@ -6,6 +6,7 @@ import io.quorum.client.Committed;
 import io.quorum.client.NewRecord;
 import io.quorum.client.Producer;
 import io.quorum.client.QuorumClient;
+import io.quorum.client.QuorumException;
 import io.quorum.client.Writer;
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -50,10 +51,20 @@ final class ClientLoad {
     return UnsafeByteOperations.unsafeWrap(bytes.array(), 0, valueBytes);
   }
 
+  /** On a busy machine, loading gRPC's classes can take up the first attempt's time. */
+  private static QuorumClient connect(String nodes) {
+    var builder = QuorumClient.builder(nodes).direct(!nodes.contains(","));
+    try {
+      return builder.connect();
+    } catch (QuorumException first) {
+      return builder.connect();
+    }
+  }
+
   public static void main(String[] words) throws Exception {
     var load = new ClientLoad(words.length > 1 ? Integer.parseInt(words[1]) : 256);
     var input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.US_ASCII));
-    try (var client = QuorumClient.builder(words[0]).direct(!words[0].contains(",")).connect()) {
+    try (var client = connect(words[0])) {
       var jobs = new ClientJobs(client);
       for (String line; (line = input.readLine()) != null; ) {
         JsonObject order = JsonParser.parseString(line).getAsJsonObject();

@@ -27,15 +27,18 @@ LIBRARIES = {"go": "Go", "java": "Java", "python": "Python", "asyncio": "asyncio
 PEER_CLIENTS = {("kafka", "go"): "franz-go", ("etcd", "go"): "etcd's Go client",
                 ("kafka", "java"): "Kafka's Java client", ("kafka", "python"): "confluent-kafka"}
 PEER_VERBS = {"etcd": ("list", "get", "put"), "kafka": ("send", "tail", "group")}
-# By the size of a value: the records of a backlog, and the keys of a table.
-BACKLOG, KEYS = {100: 200_000, 10_000: 4000}, {100: 10_000, 10_000: 500}
+# By the size of a value: the records of a backlog, and the keys of a table. Joining a group must
+# cost little beside the backlog.
+BACKLOG, KEYS = {100: 500_000, 10_000: 10_000}, {100: 10_000, 10_000: 500}
 # Python reads a shorter backlog of small records, because it would take most of the run's time.
-PYTHON_BACKLOG = {100: 40_000, 10_000: 4000}
+PYTHON_BACKLOG = {100: 100_000, 10_000: 10_000}
 CALLED_KEYS = 200
+# --quick divides the backlogs and the tables by this.
+QUICK_SCALE = 50
 # The share of --seconds for one turn, and the most bytes that a turn writes.
 TURN_SHARE, TURN_BYTES_MAX = 0.25, 20_000_000
 # These turns size the job, and let a JVM compile its code.
-WARM_TURNS, JAVA_WARM_TURNS = 2, 4
+WARM_TURNS, JAVA_WARM_TURNS = 2, 6
 _FORWARDED = re.compile(r'(?m)^quorum_call_duration_seconds_count\{[^}]*"quorum\.v1\.'
                         r'(?:KeyService/(?:Get|Put|Txn)|CommitService/Commit)"[^}]*\} (\S+)')
 
@@ -48,12 +51,13 @@ def sizes_of(verb: str) -> list[int]:
     return list(SIZES)[:1 if verb == "wait" else None]
 
 
-def _first_job(verb: str, size: int, library: str) -> Job:
+def _first_job(session: Session, verb: str, size: int, library: str) -> Job:
+    scale = QUICK_SCALE if session.options.quick else 1
     if verb in ("tail", "group"):
-        count = (BACKLOG if library in ("go", "java") else PYTHON_BACKLOG)[size]
+        count = (BACKLOG if library in ("go", "java") else PYTHON_BACKLOG)[size] // scale
         return Job(verb, f"backlog-{size}-{count}", count, bytes=size, interval=1)
     if verb in ("table", "list"):
-        return Job(verb, f"table-{size}", 1, keys=KEYS[size], bytes=size)
+        return Job(verb, f"table-{size}", 1, keys=KEYS[size] // scale, bytes=size)
     if verb in ("get", "put"):
         return Job(verb, f"keys-{size}", CALLED_KEYS, CALLERS, CALLED_KEYS, size)
     if verb == "wait":
@@ -129,7 +133,7 @@ def _commands(case: Case) -> dict[str, dict[str, list[object]]]:
 def _fill(players: dict[str, Player]) -> None:
     one = players["go"].one
     first = {job.topic: job for verb in verbs_of(one.cluster.name) for size in sizes_of(verb)
-             for job in (_first_job(verb, size, library) for library in players)}
+             for job in (_first_job(one.session, verb, size, library) for library in players)}
     for topic, job in first.items():
         has_keys = job.verb in ("table", "list", "get", "put")
         if isinstance(one.cluster, Kafka):
@@ -170,7 +174,8 @@ def _turns(session: Session, players: Sequence[Player], verb: str, size: int) ->
     ready = []
     for player in players:
         with attempt(player):
-            ready.append((player, player.warm_up(_first_job(verb, size, player.library))))
+            job = _first_job(session, verb, size, player.library)
+            ready.append((player, player.warm_up(job)))
     for player, job in session.turns(ready):
         with attempt(player):
             player.note(f"{verb}_{size}", player.run(job))

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"syscall"
 	"time"
@@ -59,7 +60,8 @@ func (b bench) library() (get, put func(key string) error) {
 		return func(key string) error { return mustFind(b.ctx, b.leader, key) },
 			func(key string) error { return b.leader.put(b.ctx, key) }
 	}
-	kv := must(quorum.Connect(b.ctx, strings.Join(b.addresses, ","), security()...)).KV(b.topic)
+	kv := openKV(b.ctx, strings.Join(b.addresses, ","), b.topic, os.Getenv("KEYS_LOAD_SECURE"),
+		"bench")
 	return func(key string) error { return mustGet(b.ctx, kv, key) },
 		func(key string) error { return errorOf(kv.Put(b.ctx, key, nextValue(), nil)) }
 }

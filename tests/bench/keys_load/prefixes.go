@@ -14,13 +14,12 @@ const learningCalls = 200
 // cluster that $KEYS_LOAD_BASE names as FOLDER=HOST:PORT,..., which has no other entries. The same
 // caller and a tenant use this cluster, whose entries give the tenant the prefixes of even numbers.
 func (b bench) prefixAccess(n []float64) any {
-	open := func(folder, nodes, token string) *quorum.KV {
-		return must(quorum.Connect(b.ctx, nodes, securityOf(folder, token)...)).KV(b.topic)
-	}
 	baseFolder, baseNodes, _ := strings.Cut(os.Getenv("KEYS_LOAD_BASE"), "=")
 	folder, nodes := os.Getenv("KEYS_LOAD_SECURE"), strings.Join(b.addresses, ",")
-	callers := map[string]*quorum.KV{"base": open(baseFolder, baseNodes, "bench"),
-		"topic": open(folder, nodes, "bench"), "tenant": open(folder, nodes, "tenant")}
+	callers := map[string]*quorum.KV{
+		"base":   openKV(b.ctx, baseNodes, b.topic, baseFolder, "bench"),
+		"topic":  openKV(b.ctx, nodes, b.topic, folder, "bench"),
+		"tenant": openKV(b.ctx, nodes, b.topic, folder, "tenant")}
 	key := func() string { return object(2*anyOf(n[0]/2), 0) }
 	for _, kv := range callers {
 		each(learningCalls, 16, func(int) { check(mustGet(b.ctx, kv, key())) })

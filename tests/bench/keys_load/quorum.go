@@ -39,14 +39,23 @@ func (b bearer) GetRequestMetadata(context.Context, ...string) (map[string]strin
 	return map[string]string{"authorization": "Bearer " + string(b)}, nil
 }
 
-func security() []grpc.DialOption { return securityOf(os.Getenv("KEYS_LOAD_SECURE"), "bench") }
+// openKV connects the library. The folder is that of a secured cluster, or else empty.
+func openKV(ctx context.Context, nodes, topic, folder, subject string) *quorum.KV {
+	var options []grpc.DialOption
+	if folder != "" {
+		options = append(options, quorum.WithTLSDir(folder+"/pki/ca"),
+			quorum.WithTokenFile(folder+"/token-"+subject))
+	}
+	return must(quorum.Connect(ctx, nodes, options...)).KV(topic)
+}
 
-func securityOf(folder, subject string) []grpc.DialOption {
+func security() []grpc.DialOption {
+	folder := os.Getenv("KEYS_LOAD_SECURE")
 	if folder == "" {
 		return []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}
 	}
 	tls := must(credentials.NewClientTLSFromFile(folder+"/pki/ca/ca.crt", ""))
-	token := bearer(strings.TrimSpace(string(must(os.ReadFile(folder + "/token-" + subject)))))
+	token := bearer(strings.TrimSpace(string(must(os.ReadFile(folder + "/token-bench")))))
 	return []grpc.DialOption{grpc.WithTransportCredentials(tls), grpc.WithPerRPCCredentials(token)}
 }
 
