@@ -152,11 +152,12 @@ def _width(case: Case) -> None:
     with contextlib.ExitStack() as stack:
         players = []
         for shift, (system, own) in zip(PORT_SHIFTS, commands.items(), strict=False):
-            # Kafka's ports are apart from those of the others.
-            one = stack.enter_context(case.started(system, port_shift=shift * (system != "kafka")))
-            started = _players(one, own)
-            _fill(started)
-            players += [started[library] for library in _chosen(session) if library in started]
+            with session.attempt(case.row(system)):
+                # Kafka's ports are apart from those of the others.
+                one = case.started(system, port_shift=0 if system == "kafka" else shift)
+                started = _players(stack.enter_context(one), own)
+                _fill(started)
+                players += [started[library] for library in _chosen(session) if library in started]
         # The kernel would otherwise write the backlogs during the first round.
         os.sync()
         players.sort(key=lambda player: list(LIBRARIES).index(player.library))
