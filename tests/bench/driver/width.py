@@ -93,12 +93,13 @@ class Player:
         """Returns the job in the size of a turn. A backlog has its own."""
         turns = JAVA_WARM_TURNS if self.library == "java" else WARM_TURNS
         is_backlog = job.verb in ("tail", "group")
-        options = self.one.session.options
+        # A first turn that has had to wait for a connection must not shrink the job.
+        options, least = self.one.session.options, job.count
         for _ in range(1 if options.quick else turns - is_backlog):
             run = self.run(job)
             count = int(job.count * TURN_SHARE * self.one.seconds / run["seconds"])
             if not is_backlog:
-                job = replace(job, count=min(max(count, job.callers), TURN_BYTES_MAX // job.bytes))
+                job = replace(job, count=min(max(count, least), TURN_BYTES_MAX // job.bytes))
         return job
 
 
