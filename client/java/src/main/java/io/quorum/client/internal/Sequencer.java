@@ -119,7 +119,7 @@ final class Sequencer {
       return;
     }
     if (stopsAtFailureOf(append.awaited)) {
-      append.beforeFailure = failure -> stopAt(append, failure);
+      append.beforeFailure = this::stopAt;
     }
     setTimer(append);
     queue.add(append);
@@ -208,7 +208,7 @@ final class Sequencer {
   }
 
   /** Lets no append pass one that has failed. */
-  private void stopAt(Append append, Failure failure) {
+  private void stopAt(Failure failure) {
     if (owner == null) {
       String text = "the writer of " + place + " has stopped at an earlier failure: " + failure;
       queue.stop(Failure.local(Status.Code.FAILED_PRECONDITION, "", text));
