@@ -16,7 +16,7 @@ from ._reader import Reader
 from ._rows import Rows
 from ._values import Committed, Position, check_timeout
 
-# If the log ends with a record of the system, `sync` learns that only from a heartbeat.
+# A table leaves a dead stream after three of these.
 _HEARTBEAT_SECONDS = 1
 
 

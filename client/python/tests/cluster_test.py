@@ -178,6 +178,21 @@ class LeadTest(WithCluster):
         self.client.lead(self.topic, own, stop=stop)
         self.assertEqual(kv.get("lease").ttl, WAIT)
 
+    @mock.patch("quorum_client._feeds.HEARTBEAT_SECONDS", 10 * WAIT)
+    def test_a_shard_needs_no_heartbeat_if_the_log_ends_with_a_control_record(self) -> None:
+        def own(shard: quorum.Shard) -> None:
+            shard.put("k", "v")
+            self.client.producer("first").init(self.topic, 0)
+            shard.table.sync()
+            self.client.producer("second").init(self.topic, 0)
+            self.assertRaises(quorum.ConflictError, shard.compare_and_set, "k", None, "v")
+            self.assertTrue(shard.active)
+            stop.set()
+
+        config = {"cleanup.policy": "compact", "lead.timeout.ms": 60_000}
+        self.client.create_topic(self.topic, config=config)
+        self.client.lead(self.topic, own, stop=(stop := threading.Event()))
+
     def test_only_force_adds_partitions_that_would_hide_keys(self) -> None:
         grow = self.client.increase_partitions
         for policy in "compact", "snapshot":
