@@ -8,6 +8,7 @@ record becomes one list. That list lines up with the records only if all of them
 """
 
 import collections
+import functools
 import itertools
 import operator
 from collections.abc import Iterable, Iterator, Mapping
@@ -23,6 +24,8 @@ _Field: TypeAlias = descriptor_pb2.FieldDescriptorProto
 
 _LENGTH_DELIMITED = 2
 _CACHED_LENGTH_MAX = 4096
+# Columns need two copies of the message, which cost more than they save with larger records.
+_COLUMN_RECORD_BYTES_MAX = 1024
 
 
 def _varint(number: int) -> bytes:
@@ -106,30 +109,33 @@ def decode(message: TailResponse.Records) -> list[Record]:
     batches = message.batches[:]
     counts = [len(batch.records) for batch in batches]
     total = sum(counts)
-    columns = _Merged.FromString(message.SerializeToString()).batches.records
+    first = next((batch.records[0] for batch in batches if batch.records), None)
+    columns = None
+    if first is not None and first.ByteSize() <= _COLUMN_RECORD_BYTES_MAX:
+        columns = _Merged.FromString(message.SerializeToString()).batches.records
 
-    def each_record() -> Iterator[record_pb2.Record]:
-        return itertools.chain.from_iterable(batch.records for batch in batches)
+    @functools.cache
+    def each_record() -> list[record_pb2.Record]:
+        return [record for batch in batches for record in batch.records]
 
     def of_batch(name: str) -> Iterator[int]:
         values = (getattr(batch, name) for batch in batches)
         return itertools.chain.from_iterable(map(itertools.repeat, values, counts))
 
     def column(name: str, defaults: Iterable[object]) -> Any:
-        if len(values := getattr(columns, name)) == total:
-            return values[:]
-        if not values:
-            return defaults
+        if columns is not None and len(values := getattr(columns, name)) in (0, total):
+            return values[:] or defaults
         pairs = zip(each_record(), defaults, strict=False)
         return [getattr(one, name) if one.HasField(name) else default for one, default in pairs]
 
     deltas = column("offset_delta", itertools.repeat(0))
+    has_headers = columns is None or columns.headers
     return _records_of(
         total,
         offset=map(operator.add, of_batch("base_offset"), deltas),
         key=column("key", itertools.repeat(None)),
         value=column("value", itertools.repeat(None)),
-        headers=map(_headers_of, each_record()) if columns.headers else itertools.repeat(()),
+        headers=map(_headers_of, each_record()) if has_headers else itertools.repeat(()),
         timestamp_ms=column("timestamp_ms", of_batch("base_timestamp_ms")),
         leader_epoch=of_batch("leader_epoch"),
     )
