@@ -52,38 +52,54 @@ def wait_until(what, condition, seconds=WAIT_SECONDS, pause=0.02):
         time.sleep(pause)
 
 
-def _reserved_ports():
-    """Yields ports that no concurrent test gets. A probe cannot tell that, because a port is
-    unbound until its node starts, and after a kill. An abstract socket reserves a group of ports in
-    this network namespace until the process ends."""
-    groups = 190
-    for group in random.sample(range(groups), groups):
+def _reserve(kind, count):
+    """Yields numbers below `count` that no concurrent test gets. A probe cannot tell who will use a
+    port, because a port is unbound until its node starts, and after a kill. An abstract socket
+    reserves a number in this network namespace until the process ends."""
+    for number in random.sample(range(count), count):
         with socket.socket(socket.AF_UNIX) as reservation:
             try:
-                reservation.bind(f"\0quorum-test-ports-{group}")
+                reservation.bind(f"\0quorum-test-{kind}-{number}")
             except OSError:
                 continue
             reservation.detach()
-        ports = range(11000 + group, 30000, groups)
+        yield number
+    raise AssertionError(f"all {kind} are reserved")
+
+
+def _reserved_ports():
+    groups = 190
+    for group in _reserve("ports", groups):
+        ports = range(11000 + group, _BASE_PORTS[0], groups)
         yield from random.sample(ports, len(ports))
-    raise AssertionError("all ports are reserved")
 
 
+def _is_unbound(port):
+    with socket.socket() as probe:
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            probe.bind(("127.0.0.1", port))
+        except OSError:
+            return False
+        return True
+
+
+# The ports of three nodes of ./dev up, their HTTP pages and their peers, relative to --base-port.
+DEV_UP_OFFSETS = [page + node for page in (0, 100, 200) for node in range(3)]
+_BASE_PORTS = [block + step for block in range(30000, 32700, 300) for step in range(0, 99, 3)]
 _ports, _ports_lock = _reserved_ports(), threading.Lock()
 
 
 def free_port():
     """Finds a free port, below those that the kernel uses for outgoing connections."""
-    while True:
-        with _ports_lock:
-            port = next(_ports)
-        with socket.socket() as probe:
-            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-            return port
+    with _ports_lock:
+        return next(filter(_is_unbound, _ports))
+
+
+def free_base_port():
+    """Finds a --base-port for ./dev up. Its ports lie above those of free_port."""
+    bases = (_BASE_PORTS[number] for number in _reserve("base-ports", len(_BASE_PORTS)))
+    return next(base for base in bases if all(_is_unbound(base + n) for n in DEV_UP_OFFSETS))
 
 
 def http_get(url):

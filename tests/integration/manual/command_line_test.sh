@@ -40,19 +40,14 @@ bad() {
   printf '  FAIL  %s\n%s\n' "$1" "$2"
 }
 
-# Finds free ports for three nodes and their HTTP pages, below those that the kernel uses for
-# outgoing connections.
-pick_base_port() {
-  local port
-  for ((port = 11000 + RANDOM % 100 * 50; port < 30000; port += 250)); do
-    ss -ltnH | awk '{ print $4 }' | grep -qE ":($(seq -s '|' "${port}" "$((port + 2))")|\
-$(seq -s '|' "$((port + 100))" "$((port + 102))"))\$" || {
-      echo "${port}"
-      return
-    }
-  done
-}
-base_port="$(pick_base_port)"
+# The coprocess keeps the ports reserved until this shell ends, which closes its input.
+coproc PYTHONPATH=tests/integration/harness python3 -B -c 'import local_cluster, sys
+print(local_cluster.free_base_port(), flush=True)
+sys.stdin.read()'
+if ! read -r base_port <&"${COPROC[0]}"; then
+  bad "free ports" "none were found (above)"
+  exit 1
+fi
 
 # Replaces the cluster with a new one, for the cases named $1.
 new_cluster() {

@@ -15,27 +15,18 @@ import tempfile
 import unittest
 
 import case_report
-from local_cluster import WAIT_SECONDS, free_port, wait_until
+from local_cluster import DEV_UP_OFFSETS, WAIT_SECONDS, free_base_port, free_port, wait_until
 
 ROOT = os.path.normpath(os.path.join(os.path.realpath(__file__), "../../../.."))
 NODES = (1, 2, 3)
 
 
-def free_base_port():
-    """Finds free ports for three nodes, their HTTP pages and their peers."""
-    while True:
-        base = free_port()
-        wanted = [base + page + node for page in (0, 100, 200) for node in range(len(NODES))]
-        sockets = [socket.socket() for _ in wanted]
-        try:
-            for probe, port in zip(sockets, wanted):
-                probe.bind(("127.0.0.1", port))
-            return base
-        except OSError:
-            continue
-        finally:
-            for probe in sockets:
-                probe.close()
+class PortsTest(unittest.TestCase):
+    def test_no_port_is_given_out_twice_although_none_is_bound(self):
+        bases = [free_base_port() for _ in range(60)]
+        ports = [base + offset for base in bases for offset in DEV_UP_OFFSETS]
+        ports += [free_port() for _ in range(500)]
+        self.assertEqual(len(set(ports)), len(ports))
 
 
 class DevCase(unittest.TestCase):
