@@ -12,7 +12,7 @@ import multiprocessing.connection
 import os
 import signal
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
 import stages
@@ -22,6 +22,9 @@ from stages import Result, Stage
 _LOCKS = {"timed": ("timed",), "lax": ("lax",), "idle": ("idle",),
           "alone": ("timed", "lax", "idle")}
 _IDLE_NICENESS = 19
+# A stage waits for these builds, so they go before those of the idle lane.
+_LAX_BUILD_NICENESS = 10
+_TREE_VARIABLE = "QUORUM_LANE_TREE"
 _PR_SET_PDEATHSIG = 1
 _FORK = multiprocessing.get_context("fork")
 
@@ -37,16 +40,38 @@ def _lock(path: Path) -> Iterator[None]:
         yield
 
 
-def _lower_sessions(worker: int, tree: Path) -> None:
+def _lower_sessions(pids: Iterable[int], niceness: int) -> None:
     """With sched_autogroup_enabled, Linux compares the niceness of processes only within a session.
     Each session has a niceness of its own, which starts at 0, and Bazel starts new sessions."""
-    for pid in stages.family(worker, tree):
+    for pid in pids:
         # The process may have ended. Without root, Linux also allows only ten writes a second.
         with contextlib.suppress(OSError):
             group = Path(f"/proc/{pid}/autogroup")
             # A worker that has only just started is still in the session of the user's terminal.
-            if os.getsid(pid) != os.getsid(0) and f"nice {_IDLE_NICENESS}" not in group.read_text():
-                group.write_text(str(_IDLE_NICENESS))
+            if os.getsid(pid) != os.getsid(0) and f"nice {niceness}" not in group.read_text():
+                group.write_text(str(niceness))
+
+
+def _bazel_servers(tree: Path) -> Iterator[int]:
+    """The servers that the stages in this tree have started, also for other workspaces. A server
+    is no descendant of its stage, but it inherits the environment."""
+    mark = os.fsencode(f"{_TREE_VARIABLE}={tree}")
+    for folder in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if (b"\0--workspace_directory=" in (folder / "cmdline").read_bytes()
+                    and mark in (folder / "environ").read_bytes().split(b"\0")):
+                yield int(folder.name)
+
+
+def _lower_builds(tree: Path) -> None:
+    """Lets Bazel yield the CPU, but not the nodes that the stages start."""
+    pids = [pid for server in _bazel_servers(tree) for pid in stages.family(server)]
+    for pid in pids:
+        # Each thread has its own niceness, which the processes that it starts inherit.
+        with contextlib.suppress(OSError):
+            for thread in os.listdir(f"/proc/{pid}/task"):
+                os.setpriority(os.PRIO_PROCESS, int(thread), _LAX_BUILD_NICENESS)
+    _lower_sessions(pids, _LAX_BUILD_NICENESS)
 
 
 class Lanes:
@@ -76,7 +101,9 @@ class Lanes:
                 worker.start()
             while running := {lane: one for lane, one in workers.items() if one.is_alive()}:
                 if "idle" in running and (pid := running["idle"].pid):
-                    _lower_sessions(pid, self._folder / "idle")
+                    _lower_sessions(stages.family(pid, self._folder / "idle"), _IDLE_NICENESS)
+                if "lax" in running:
+                    _lower_builds(self._folder / "lax")
                 multiprocessing.connection.wait([one.sentinel for one in running.values()], 1)
                 self._collect()
         finally:
@@ -100,9 +127,11 @@ class Lanes:
             return
         if lane == "idle":
             os.nice(_IDLE_NICENESS)
+        tree = self._folder / _LOCKS[lane][0]
+        os.environ[_TREE_VARIABLE] = str(tree)
         for stage in queue:
             with contextlib.ExitStack() as locks:
                 for name in _LOCKS[lane]:
                     locks.enter_context(_lock(self._folder / f"{name}.lock"))
-                if result := self._run_stage(stage, self._folder / _LOCKS[lane][0]):
+                if result := self._run_stage(stage, tree):
                     self._finished.put(result)

@@ -308,7 +308,7 @@ class LanesTest(CommitCase):
         self.assertEqual(self.qualify(), (1, []))
         self.assertIn("with a tier and a lane: a full fast", self.output)
 
-    def test_only_the_idle_lane_yields_the_cpu_also_in_sessions_that_it_starts(self):
+    def test_the_idle_lane_yields_the_cpu_also_in_sessions_that_it_starts(self):
         if not Path("/proc/self/autogroup").exists():
             self.skipTest("this kernel gives sessions no niceness")
         own = Path("/proc/self/autogroup").read_text()
@@ -325,6 +325,26 @@ class LanesTest(CommitCase):
         self.assertEqual(os.getpriority(os.PRIO_PROCESS, int(timed.name)), os.nice(0))
         self.assertIn("nice 0", (timed / "autogroup").read_text())
         self.assertEqual(Path("/proc/self/autogroup").read_text(), own)
+
+    def test_in_the_lax_lane_only_bazel_yields_the_cpu(self):
+        if not Path("/proc/self/autogroup").exists():
+            self.skipTest("this kernel gives sessions no niceness")
+        self.write("server", f'bash "$1" & {hang("$1-server")}')
+        for name in "am":
+            self.write(name, hang(f"{name}-action"))
+        stage = "setsid --fork bash server {0} --workspace_directory=/other; {1}; {2}"
+        self.table(("a full -", stage.format("a", hang("a"), GOOD)),
+                   ("m full - lax", stage.format("m", hang("m"), GOOD)))
+        self.commit()
+        self.start()
+        others = list(map(self.hanging, ("a", "a-server", "a-action", "m")))
+        for process in map(self.hanging, ("m-server", "m-action")):
+            wait_until("Bazel yields", lambda process=process: (
+                "nice 10" in (process / "autogroup").read_text()
+                and os.getpriority(os.PRIO_PROCESS, int(process.name)) == 10))
+        for process in others:
+            self.assertEqual(os.getpriority(os.PRIO_PROCESS, int(process.name)), os.nice(0))
+            self.assertIn("nice 0", (process / "autogroup").read_text())
 
     def test_a_further_run_waits_for_the_lane_and_repeats_no_pass(self):
         for first, second, lane in [("timed", "timed", "timed"), ("idle", "alone", "idle"),

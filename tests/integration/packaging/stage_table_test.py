@@ -114,6 +114,11 @@ class StageTableTest(unittest.TestCase):
         self.assertLessEqual({f"//tests/integration/{folder}:{name}" for folder, name in names},
                              targets_of(["bazel_tests gate -- //tests/..."]))
 
+    def test_no_two_stages_run_maven_at_the_same_time(self):
+        lanes = {stage.lane for stage in STAGES
+                 if re.search("use_java|needs_languages|java_client", stage.command)}
+        self.assertEqual(lanes - {"alone"}, {"timed"})
+
     def test_names_of_stages_and_tiers_differ(self):
         words = [stage.name for stage in STAGES] + list({stage.tier for stage in STAGES})
         self.assertCountEqual(words, set(words))
