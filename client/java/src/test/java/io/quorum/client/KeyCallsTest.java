@@ -4,6 +4,7 @@ import static com.google.protobuf.ByteString.copyFromUtf8;
 import static io.quorum.client.ScriptedKeys.failure;
 import static io.quorum.client.ScriptedKeys.start;
 import static io.quorum.client.ScriptedKeys.written;
+import static java.util.Objects.requireNonNull;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
@@ -78,8 +79,9 @@ class KeyCallsTest extends KeysFixture {
     var put = put();
     var commit = keys.commits.take();
     assertEquals(4, commit.request().getTxn().getTimeout().getSeconds());
-    assertTrue(timeout.isBefore(commit.deadline()));
-    assertTrue(commit.deadline().timeRemaining(MILLISECONDS) <= 6100);
+    Deadline deadline = requireNonNull(commit.deadline());
+    assertTrue(timeout.isBefore(deadline));
+    assertTrue(deadline.timeRemaining(MILLISECONDS) <= 6100);
     commit.reply(committed(false));
     put.get();
   }

@@ -24,6 +24,7 @@ import org.junit.jupiter.api.Test;
  * KV's hints of leaders. The client enters at node 1, and nodes 2 and 3 lead one partition each. A
  * busy machine can make a node lose its hints, so the tests wait until a call reaches a leader.
  */
+@SuppressWarnings("NullAway.Init") // Each test connects after it has set up the nodes.
 class KeyLeadersTest {
   private static final GetKeyResponse ABSENT = GetKeyResponse.getDefaultInstance();
   private static final String KEY = "acme/b";

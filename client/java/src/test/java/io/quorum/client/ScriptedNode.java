@@ -120,7 +120,7 @@ final class ScriptedNode implements AutoCloseable {
   volatile boolean answersHeartbeats = true;
   // Otherwise a member keeps its shard until it releases that.
   volatile boolean answersLeave = true;
-  volatile String partitioner = "murmur2";
+  volatile String partitioner = "";
   // The addresses of the nodes 1, 2 and so on, as this node reports them.
   volatile List<String> advertised = List.of();
   private final ScriptedKeys keys;
@@ -277,7 +277,9 @@ final class ScriptedNode implements AutoCloseable {
       }
       var topic =
           TopicDescription.newBuilder().setName("t").setTopicId(7).setPartitionCount(partitions);
-      topic.putConfig("key.partitioner", partitioner);
+      if (!partitioner.isEmpty()) {
+        topic.putConfig("key.partitioner", partitioner);
+      }
       for (int i = 0; i < leaders.size(); i++) {
         topic.addPartitionsBuilder().setPartition(i).setLeaderId(leaders.get(i));
       }

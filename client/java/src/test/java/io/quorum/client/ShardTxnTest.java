@@ -30,6 +30,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** A shard's Txn on a scripted node. The table begins with k=old, at offset 1. */
+@SuppressWarnings("NullAway.Init") // Each test begins with lead.
 class ShardTxnTest {
   private static final Optional<ByteString> OLD = Optional.of(ByteString.copyFromUtf8("old"));
 
