@@ -17,6 +17,7 @@ namespace {
 
 constexpr size_t kWatchers = 3;
 constexpr int kCommitAttemptsMax = 4;
+constexpr int kChasingReads = 10;
 
 // Such a cluster may commit more slowly than the users write. A renewal in its backlog then holds
 // back the expiry for any time.
@@ -103,15 +104,19 @@ std::string KeyUsers::DrawKey(const controller::Topic& topic, std::optional<uint
   }
 }
 
+KeyUsers::Destination KeyUsers::DrawDestination() {
+  return {NodeId(static_cast<int32_t>(1 + prng_.Below(nodes_))),
+          2 * transport::kHopSlack +
+              prng_.Between(Duration(1), 8 * world_.options.raft.election_timeout)};
+}
+
 template <typename Response, typename Request, typename Done>
-void KeyUsers::Call(const Request& request, Done done) {
+void KeyUsers::Call(const Destination& to, const Request& request, Done done) {
   ++calls_;
-  const NodeId node(static_cast<int32_t>(1 + prng_.Below(nodes_)));
+  const NodeId node = to.node;
   world_.tracer.Note(node, TextOf(request));
-  const Duration timeout = 2 * transport::kHopSlack +
-                           prng_.Between(Duration(1), 8 * world_.options.raft.election_timeout);
   transport::CallUnary<Response>(
-      *world_.calls.Dial(node), "", request, timeout,
+      *world_.calls.Dial(node), "", request, to.timeout,
       [this, node, done, recoveries = recoveries_](const grpc::Status& status,
                                                    const Response& response) {
         --calls_;
@@ -129,13 +134,34 @@ void KeyUsers::Get(const controller::Topic& topic) {
   auto request = RequestAbout<v1::GetKeyRequest>(topic, partition);
   request.set_key(key);
   request.set_stale_ok(prng_.Chance(250'000));
+  Get(DrawDestination(), partition, request);
+}
+
+// Readers with the same timeout may share a ReadIndex.
+void KeyUsers::Chase(const controller::Topic& topic, const std::string& key) {
+  const PartitionId partition = PlaceOfKey(topic, key);
+  auto request = RequestAbout<v1::GetKeyRequest>(topic, partition);
+  request.set_key(key);
+  const Destination to = DrawDestination();
+  const Duration write_time = 4 * world_.options.network.delay_max + world_.options.disk.sync_max;
+  for (int i = 0; i < kChasingReads; ++i) {
+    world_.queue.After(prng_.Between(Duration::zero(), write_time),
+                       [this, to, partition, request, recoveries = recoveries_] {
+                         if (!stopped_ && recoveries == recoveries_) Get(to, partition, request);
+                       });
+  }
+}
+
+void KeyUsers::Get(const Destination& to, PartitionId partition, const v1::GetKeyRequest& request) {
   const Offset from = request.stale_ok() ? Offset(0) : oracle_.Acknowledged(partition);
-  Call<v1::GetKeyResponse>(request, [this, partition, key, from](
-                                        const grpc::Status& status,
-                                        const v1::GetKeyResponse& response) {
-    if (status.ok())
-      oracle_.CheckRead(partition, key, from, response.has_entry() ? &response.entry() : nullptr);
-  });
+  Call<v1::GetKeyResponse>(to, request,
+                           [this, partition, key = request.key(), from](
+                               const grpc::Status& status, const v1::GetKeyResponse& response) {
+                             if (status.ok())
+                               oracle_.CheckRead(
+                                   partition, key, from,
+                                   response.has_entry() ? &response.entry() : nullptr);
+                           });
 }
 
 void KeyUsers::List(const controller::Topic& topic) {
@@ -236,6 +262,7 @@ void KeyUsers::Write(const controller::Topic& topic) {
   if (prng_.Chance(400'000)) AddCondition(partition, key, &txn.request);
   if (other != key && prng_.Chance(300'000)) AddWrite(topic, other, &txn.request);
   if (other != key && prng_.Chance(300'000)) AddCondition(partition, other, &txn.request);
+  if (prng_.Chance(50'000)) Chase(topic, key);
   Send(txn);
 }
 

@@ -51,6 +51,10 @@ class KeyUsers {
   size_t pending() const;
 
  private:
+  struct Destination {
+    NodeId node;
+    Duration timeout;
+  };
   struct Listing {
     v1::ListRequest request;
     std::vector<Offset> from;
@@ -77,6 +81,9 @@ class KeyUsers {
   void Act();
   std::string DrawKey(const controller::Topic& topic, std::optional<uint32_t> partition);
   void Get(const controller::Topic& topic);
+  void Get(const Destination& to, PartitionId partition, const v1::GetKeyRequest& request);
+  // Reads the key at one node, in quick succession, while a write of it is under way.
+  void Chase(const controller::Topic& topic, const std::string& key);
   void List(const controller::Topic& topic);
   void ListNext(const std::shared_ptr<Listing>& listing);
   void History(const controller::Topic& topic);
@@ -92,7 +99,12 @@ class KeyUsers {
   void AddWrite(const controller::Topic& topic, const std::string& key, v1::TxnRequest* request);
   // Calls `done(status, response)`, unless a recovery has come between.
   template <typename Response, typename Request, typename Done>
-  void Call(const Request& request, Done done);
+  void Call(const Destination& to, const Request& request, Done done);
+  template <typename Response, typename Request, typename Done>
+  void Call(const Request& request, Done done) {
+    Call<Response>(DrawDestination(), request, done);
+  }
+  Destination DrawDestination();
 
   World& world_;
   const size_t nodes_;
