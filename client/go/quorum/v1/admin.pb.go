@@ -799,7 +799,8 @@ type CreateTopicRequest struct {
 	// 32 MiB. `key.partitioner=prefix` hashes only a key's first component: the key up to, but
 	// without, the first `/` after its first byte, or else the whole key. `deletion.protection=true`
 	// makes DeleteTopic and `replace_topic_id` fail with DELETION_PROTECTED. It stops no trim,
-	// retention or deletion of keys.
+	// retention or deletion of keys. With `key.partitioner=prefix`, `tenant.bytes` limits the memory
+	// of the keys with one first component (key.proto); -1 means no limit. It needs format level 8.
 	Config map[string]string `protobuf:"bytes,8,rep,name=config,proto3" json:"config,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// For a restore: at most one origin per partition. A partition with an origin refuses appends
 	// with RESTORING until its records are uploaded. A partition without one begins empty.
@@ -5375,6 +5376,7 @@ type TopicKeyUsage_Partition struct {
 	Leading bool `protobuf:"varint,6,opt,name=leading,proto3" json:"leading,omitempty"`
 	// Its five largest tenants, the largest first. With `too_large`, those of the part that did
 	// fit. Empty unless the caller may read the whole topic, or has the role `observe`.
+	// DescribeNode has only the first.
 	LargestTenants []*TopicKeyUsage_Tenant `protobuf:"bytes,7,rep,name=largest_tenants,json=largestTenants,proto3" json:"largest_tenants,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -5459,14 +5461,16 @@ func (x *TopicKeyUsage_Partition) GetLargestTenants() []*TopicKeyUsage_Tenant {
 	return nil
 }
 
-// The keys of one partition that have the same first component, which ends at the first slash.
+// The keys of one partition that have the same first component, which ends at the first slash
+// after the first byte.
 type TopicKeyUsage_Tenant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// That component. Empty for the keys without a slash.
+	// That component, cut to 256 bytes. Empty for the keys without a slash.
 	Name []byte `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Their number.
 	KeyCount uint64 `protobuf:"varint,2,opt,name=key_count,json=keyCount,proto3" json:"key_count,omitempty"`
-	// The bytes of their keys and values, which `tenant.bytes` limits.
+	// The memory that they take, which `tenant.bytes` limits: for each key about 140 bytes, twice
+	// its size, and that of its value.
 	SizeBytes     uint64 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -383,9 +383,9 @@ const (
 	// added partitions. Delete a topic, or raise the quota. Metadata: quota (the pattern), limit,
 	// size (the partitions with the new topic).
 	//
-	// KeyService: the keys do not fit the node's `--table-memory`, or a partition with leases is
-	// full. Make room for the keys (docs/operations/troubleshooting.md, "Keys do not fit the
-	// memory"). Metadata: limit (bytes).
+	// KeyService: the keys do not fit the node's `--table-memory`, or a partition with leases or a
+	// tenant is full. Make room for the keys (docs/operations/troubleshooting.md, "Keys do not fit the
+	// memory"). Metadata: limit (bytes), tenant (only for `tenant.bytes`).
 	ErrorReason_ERROR_REASON_QUOTA_EXCEEDED ErrorReason = 46
 	// ABORTED: another instance has joined the group with the same member id. Do not join again,
 	// because two processes with one id would replace each other in turn. Metadata: member.
@@ -410,7 +410,8 @@ const (
 	ErrorReason_ERROR_REASON_CONDITION_FAILED ErrorReason = 51
 	// OUT_OF_RANGE: History cannot return all writes that the request asks for, because a compaction
 	// has removed some, perhaps between two pages. Start again with a time from `complete_since` on,
-	// or use a backup. Metadata: complete_since (the earliest time that works, in RFC 3339).
+	// or use a backup. Metadata: complete_since (the earliest time that works, in RFC 3339),
+	// capped_by (`max.compaction.lag.ms`, if that setting keeps the history below `history.ms`).
 	ErrorReason_ERROR_REASON_HISTORY_COMPACTED ErrorReason = 52
 	// FAILED_PRECONDITION: the topic has `deletion.protection=true`, so it can be neither deleted nor
 	// replaced. If you mean this topic, set that to false with AlterTopic first. Metadata: topic.

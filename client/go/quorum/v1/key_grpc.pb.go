@@ -42,6 +42,12 @@ const (
 // not fit `--table-memory`, Get scans the partition, and List and conditions fail with
 // QUOTA_EXCEEDED.
 //
+// With the topic setting `tenant.bytes`, each put needs the table too. A write that adds a key gets
+// QUOTA_EXCEEDED if it would take the keys with that first component beyond the limit, and one that
+// only enlarges values, beyond twice the limit. A write that does not enlarge its tenant passes.
+// Keys without a slash count as one tenant in each partition. Only committed writes count, so
+// concurrent ones can overshoot.
+//
 // A write has the three outcomes of an append: committed, refused (the ErrorInfo has `outcome` =
 // "refused"), and unknown. The node that takes a write repeats it through a failover, and it
 // commits at most once. The caller must not repeat a write whose outcome is unknown, unless it has
@@ -163,6 +169,12 @@ type KeyService_WatchClient = grpc.ServerStreamingClient[WatchResponse]
 // A node keeps the keys of a partition in memory, as a *table*, from the first read on. If that does
 // not fit `--table-memory`, Get scans the partition, and List and conditions fail with
 // QUOTA_EXCEEDED.
+//
+// With the topic setting `tenant.bytes`, each put needs the table too. A write that adds a key gets
+// QUOTA_EXCEEDED if it would take the keys with that first component beyond the limit, and one that
+// only enlarges values, beyond twice the limit. A write that does not enlarge its tenant passes.
+// Keys without a slash count as one tenant in each partition. Only committed writes count, so
+// concurrent ones can overshoot.
 //
 // A write has the three outcomes of an append: committed, refused (the ErrorInfo has `outcome` =
 // "refused"), and unknown. The node that takes a write repeats it through a failover, and it
