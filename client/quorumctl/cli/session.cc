@@ -14,6 +14,13 @@
 namespace quorum::client::quorumctl {
 namespace {
 
+std::string HistoryAdvice(const Error& error) {
+  const std::string cap = error.Detail("capped_by");
+  return absl::StrCat("to keep more from now on, raise ",
+                      cap.empty() ? "history.ms or history.bytes" : text::Shown(cap),
+                      " with quorumctl topic alter");
+}
+
 // Moves the cursor to the beginning of the line and erases the line.
 constexpr char kClearLine[] = "\r\033[K";
 
@@ -58,8 +65,7 @@ std::string OptionAdvice(const Error& error, const std::string& look, const std:
   }
   // The usual advice, a later time, would leave bad values in place.
   if (reason == v1::ERROR_REASON_HISTORY_COMPACTED && verb == "undo") {
-    return "take the old values from a backup that precedes the mistake; to keep more from now on, "
-           "raise history.ms or history.bytes with quorumctl topic alter";
+    return "take the old values from a backup that precedes the mistake; " + HistoryAdvice(error);
   }
   if (reason == v1::ERROR_REASON_MEMBER_REPLACED && (verb == "lead" || verb == "consume")) {
     return "give each instance its own --member; see the others: " + look;
@@ -109,8 +115,7 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look,
     case v1::ERROR_REASON_CONDITION_FAILED:
       return absl::StrCat("read the key, and decide again: ", look);
     case v1::ERROR_REASON_HISTORY_COMPACTED:
-      return "name that time or a later one, or use a backup; to keep more from now on, raise "
-             "history.ms or history.bytes with quorumctl topic alter";
+      return "name that time or a later one, or use a backup; " + HistoryAdvice(error);
     case v1::ERROR_REASON_SCAN_LIMIT_EXCEEDED:
       return "read the key with quorumctl table TOPIC --key=KEY";
     case v1::ERROR_REASON_PRODUCER_FENCED:

@@ -290,12 +290,17 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
                                     ? absl::StrCat("history.ms=", policy.history_ms,
                                                    " and history.bytes=", policy.history_bytes)
                                     : "no history.ms";
-    call_.Fail(
-        CallError(v1::ERROR_REASON_HISTORY_COMPACTED,
-                  absl::StrCat(has_begun() ? "a compaction has overtaken the scan: " : "",
-                               "the history of ", topic_.view->name, " is complete only since ",
-                               time, "; the topic has ", setting))
-            .With("complete_since", time));
+    const bool is_capped = policy.compaction_lag_ms.value_or(INT64_MAX) / 4 < policy.history_ms;
+    const std::string cap =
+        is_capped ? absl::StrCat(", but max.compaction.lag.ms=", *policy.compaction_lag_ms,
+                                 " caps the history at a quarter of that time")
+                  : "";
+    CallError error(v1::ERROR_REASON_HISTORY_COMPACTED,
+                    absl::StrCat(has_begun() ? "a compaction has overtaken the scan: " : "",
+                                 "the history of ", topic_.view->name, " is complete only since ",
+                                 time, "; the topic has ", setting, cap));
+    if (is_capped) error.With("capped_by", "max.compaction.lag.ms");
+    call_.Fail(error.With("complete_since", time));
   }
 
   ReadParts& readers_;
