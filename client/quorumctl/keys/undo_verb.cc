@@ -36,6 +36,7 @@ struct UndoCommand : KeyOrPrefixCommand {
   bool all = false;
   bool dry_run = false;
   bool also_repeated = false;
+  bool keep_new = false;
   UndoPeriod period;
 
   void Declare(Options& options) override {
@@ -47,6 +48,7 @@ struct UndoCommand : KeyOrPrefixCommand {
     options.Flag("--dry-run", &dry_run, "List the changes, and write nothing");
     options.Flag("--also-repeated", &also_repeated,
                  "Also revert keys whose later writes only repeat values of the period");
+    options.Flag("--keep-new", &keep_new, "Delete no key, and list those that the period created");
   }
   std::string Check(const Globals& globals) override {
     if (std::string fault = KeyOrPrefixCommand::Check(globals); !fault.empty()) return fault;
@@ -63,9 +65,11 @@ struct UndoCommand : KeyOrPrefixCommand {
   // The command that undoes `other` for the same keys.
   std::string CommandFor(const UndoPeriod& other) const {
     const std::string keys = all ? "--all" : (by_prefix() ? "--prefix=" : "--key=") + *key;
-    return Suggest("undo", {target.ToString()},
-                   {keys, "--since=" + text::FormatTime(other.since_ms),
-                    "--until=" + text::FormatTime(other.until_ms)});
+    std::vector<std::string> words = {keys, "--since=" + text::FormatTime(other.since_ms),
+                                      "--until=" + text::FormatTime(other.until_ms)};
+    // A key that this undo brings back may have a resource again by then.
+    if (keep_new) words.emplace_back("--keep-new");
+    return Suggest("undo", {target.ToString()}, words);
   }
 };
 
@@ -137,8 +141,9 @@ class Undo {
         !(command_.also_repeated && scanned_.writes.OnlyRepeats(place, old))) {
       return kLaterWrite;
     }
+    if (old == nullptr) return command_.keep_new ? "new" : nullptr;
     const size_t key_bytes = place.second.size();
-    return old != nullptr && (key_bytes == 0 || key_bytes > kPutKeyBytesMax) ? "key-size" : nullptr;
+    return key_bytes == 0 || key_bytes > kPutKeyBytesMax ? "key-size" : nullptr;
   }
 
   // In a busy topic, the few kept keys that the mistake has touched would be lost among the others.
@@ -205,7 +210,7 @@ class Undo {
   }
 
   ExitCode Fail(const Error& error) const {
-    if (error.reason == v1::ERROR_REASON_QUOTA_EXCEEDED) {
+    if (error.reason == v1::ERROR_REASON_QUOTA_EXCEEDED && error.metadata.count("tenant") == 0) {
       session_.Warn(
           "raise the limit before you repeat the undo, because deleting keys until they fit "
           "--table-memory erases the history");
@@ -357,6 +362,8 @@ What is reverted:
 
 These keys are kept as they are, and listed with the reason:
   later-write  the key was written from --until on, or during the undo
+  new          it had no value before --since, and --keep-new is given. Use that option if a
+               controller must free a key's resource before the key goes
   ttl          it has or had a TTL, and a lock must never return
   key-size     it is empty or above 4 KiB, so only append can write it
   value-size   a Put refuses its old value, which --dry-run does not foresee

@@ -108,6 +108,33 @@ class UndoTest(UndoCase):
         self.undo(f"cfg --prefix=web/ {second}")
         self.assertEqual(keys.map(), bad)
 
+    def test_keep_new_deletes_no_key_and_neither_does_its_reverse(self):
+        (keys,) = self.create("objects", config=KEPT)
+        keys.fill({"changed": "old", "deleted": "old"})
+        words = f"objects --all {from_now_on()} --keep-new"
+        keys.fill(dict.fromkeys(("changed", "new", "brief"), "bad"))
+        keys.must("Txn", deletes=[{"key": "deleted"}, {"key": "brief"}])
+        mark()
+        self.assertEqual(self.undo(f"{words} --dry-run"),
+                         ({"restored": 2, "unchanged": 1, "kept": 1}, {"new": "new"}))
+        reverse = re.search(r"to reverse this undo: quorumctl (.*)",
+                            self.ctl(f"undo {words}").stderr)
+        self.assertEqual(keys.map(), {"changed": "old", "deleted": "old", "new": "bad"})
+        self.ctl(reverse[1])
+        self.assertEqual(keys.map(), {"changed": "bad", "deleted": "old", "new": "bad"})
+
+    def test_the_advice_names_an_erasure_deadline_that_has_ended_the_history(self):
+        (keys,) = self.create("erased", config=KEPT | {"max.compaction.lag.ms": "1000"})
+        times = from_now_on()
+        keys.put("k", "v")
+        keys.must("Delete", key="k")
+        wait_until("the deadline ends the history",
+                   lambda: self.ctl(f"history erased {times}", None).returncode == 1, pause=0.3)
+        for line in (f"history erased {times}", f"undo erased --all {times}"):
+            said = self.ctl(line, 1).stderr
+            self.assertIn("max.compaction.lag.ms=1000 caps the history", said)
+            self.assertIn("raise max.compaction.lag.ms with", said)
+
     def test_a_key_is_no_prefix_and_the_printed_times_select_one_write(self):
         (keys,) = self.create("single", config=KEPT)
         for value in ("old", "bad"):
@@ -312,7 +339,9 @@ class UndoTest(UndoCase):
             keys.put(f"k{partition}", "bad", partition=partition)
         self.compact(keys, 1)
         self.refuses(f"undo uneven --prefix=k {times}", 1, "HISTORY_COMPACTED")
-        self.assertNotIn("later", self.ctl(f"undo uneven --prefix=k {times}", 1).stderr)
+        said = self.ctl(f"undo uneven --prefix=k {times}", 1).stderr
+        self.assertNotIn("later", said)
+        self.assertIn("raise history.ms or history.bytes", said)
         self.assertEqual(keys.map(prefix="k"), {"k0": "bad", "k1": "bad"})
 
     def test_a_mistake_changes_nothing_and_says_what_is_wrong(self):
