@@ -52,7 +52,8 @@ WRONG = [
     ("retention.ms", {"topics": [{"name": "a", "config": {"retention.ms": "banana"}}]}),
     *((name, {"topics": [{"name": "a", "config": {name: value}}]})
       for name, value in (("history.ms", "1MiB"), ("history.ms", -1), ("history.bytes", "-1"),
-                          ("key.partitioner", "suffix"), ("deletion.protection", "yes"))),
+                          ("key.partitioner", "suffix"), ("deletion.protection", "yes"),
+                          ("tenant.bytes", 0), ("tenant.bytes", "1d"))),
     ("cleanup.policy", {"topics": [{"name": "a", "config": {"cleanup.policy": "delet"}}]}),
     ("resources.limits.memory", {"resources": {"limits": {"memory": "512m"}}}),
     ("drainTimeout", {"drainTimeout": "48h"}),
@@ -287,7 +288,9 @@ class ChartTest(unittest.TestCase):
         self.assertLessEqual({"cleanup.policy", "key.leases"}, set(defaults))
         keys = {"key.partitioner": "murmur2", "key.leases": "true", "history.ms": "1d",
                 "history.bytes": "64MiB"}
-        for config in defaults, keys, {"key.partitioner": "prefix", "deletion.protection": "true"}:
+        tenants = {"key.partitioner": "prefix", "tenant.bytes": "8MiB",
+                   "deletion.protection": "true"}
+        for config in defaults, keys, tenants:
             unquoted = {name: yaml.safe_load(value) for name, value in config.items()}
             for written in config, unquoted:
                 objects = render({"topics": [{"name": "a", "config": written}]})

@@ -158,6 +158,7 @@ constexpr NamedPlant kPlants[] = {
     {"WaitersOfNodeUnbounded", Plant::kWaitersOfNodeUnbounded},
     {"LaggingCatalogDeniesTopic", Plant::kLaggingCatalogDeniesTopic},
     {"OpenComponentHasOnePartition", Plant::kOpenComponentHasOnePartition},
+    {"TenantCounterIgnoresDeletes", Plant::kTenantCounterIgnoresDeletes},
     {"ForeignCommittedOffsetCounts", Plant::kForeignCommittedOffsetCounts},
     {"ConditionKeyIsUnchecked", Plant::kConditionKeyIsUnchecked},
     {"BinaryPrefixIsUnchecked", Plant::kBinaryPrefixIsUnchecked},

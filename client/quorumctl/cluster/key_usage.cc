@@ -18,6 +18,7 @@ namespace quorum::client::quorumctl {
 namespace {
 
 constexpr Duration kKeyUsageTime = std::chrono::seconds(2);
+constexpr size_t kShownTenantsMax = 5;
 
 double UsedShare(const v1::TopicKeyUsage::Limit& limit) {
   if (limit.limit_bytes() == 0) return 0;
@@ -101,6 +102,25 @@ v1::TopicKeyUsage::Partition KeyUsage::Total() const {
     total.set_too_large(total.too_large() || table.too_large());
   }
   return total;
+}
+
+std::vector<v1::TopicKeyUsage::Tenant> KeyUsage::LargestTenants() const {
+  std::map<std::string, v1::TopicKeyUsage::Tenant> by_name;
+  for (const auto& [index, table] : partitions) {
+    for (const v1::TopicKeyUsage::Tenant& part : table.largest_tenants()) {
+      v1::TopicKeyUsage::Tenant& tenant = by_name[part.name()];
+      tenant.set_name(part.name());
+      tenant.set_key_count(tenant.key_count() + part.key_count());
+      tenant.set_size_bytes(tenant.size_bytes() + part.size_bytes());
+    }
+  }
+  std::vector<v1::TopicKeyUsage::Tenant> largest;
+  largest.reserve(by_name.size());
+  for (auto& [name, tenant] : by_name) largest.push_back(std::move(tenant));
+  std::stable_sort(largest.begin(), largest.end(),
+                   [](const auto& a, const auto& b) { return a.size_bytes() > b.size_bytes(); });
+  largest.resize(std::min(largest.size(), kShownTenantsMax));
+  return largest;
 }
 
 double KeyUsage::Ratio() const {

@@ -20,6 +20,8 @@ namespace quorum::client::quorumctl {
 struct KeyUsage {
   // The sum of `partitions`.
   v1::TopicKeyUsage::Partition Total() const;
+  // The five largest of `partitions`, the largest first. Tenants of one name count together.
+  std::vector<v1::TopicKeyUsage::Tenant> LargestTenants() const;
   // The used share of `limit`; at least 1 if a table does not fit.
   double Ratio() const;
   // "81% of the 16.0 MiB for leases in live:0"

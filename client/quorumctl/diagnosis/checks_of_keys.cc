@@ -4,7 +4,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -12,6 +14,7 @@
 #include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cluster/key_usage.h"
 #include "client/quorumctl/diagnosis/checks.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -20,6 +23,16 @@ namespace {
 constexpr double kKeyLimitNear = 0.8;
 constexpr size_t kFullLeaseTopicsMax = 10;
 constexpr char kKeysHeading[] = "Keys do not fit the memory";
+
+// The end of a summary. `partition` confines it to that one.
+std::string LargestTenantText(KeyUsage usage, std::optional<uint32_t> partition) {
+  if (partition.has_value()) usage.partitions = {{*partition, usage.partitions[*partition]}};
+  const std::vector<v1::TopicKeyUsage::Tenant> tenants = usage.LargestTenants();
+  if (tenants.empty() || tenants.front().name().empty()) return "";
+  return absl::StrCat("; its largest tenant is ", text::Shown(tenants.front().name()), "/ with ",
+                      usage.Total().too_large() ? "at least " : "",
+                      RoughSize(static_cast<double>(tenants.front().size_bytes())));
+}
 
 // Adds the partitions that do not fit, or else the largest topic.
 void NameKeyTopic(const v1::DescribeNodeResponse::KeyTables& tables, Finding* finding) {
@@ -34,23 +47,34 @@ void NameKeyTopic(const v1::DescribeNodeResponse::KeyTables& tables, Finding* fi
     if (bytes > most) name = topic.topic();
     most = std::max(most, bytes);
   }
+  std::optional<uint32_t> partition;
   if (!finding->partitions.empty()) {
     name = finding->partitions.front().topic;
+    partition = finding->partitions.front().index;
     absl::StrAppend(&finding->summary, " in ", finding->partitions.front().ToString(),
                     finding->partitions.size() > 1 ? " and others" : "");
   } else if (!name.empty()) {
     absl::StrAppend(&finding->summary, "; the largest topic is ", name, " with ",
                     RoughSize(static_cast<double>(most)));
   }
-  if (!name.empty()) finding->command = Suggest("topic describe", {name});
+  if (name.empty()) return;
+  finding->command = Suggest("topic describe", {name});
+  for (const KeyUsage& usage : MergeKeyUsage({tables.topics().begin(), tables.topics().end()})) {
+    if (usage.topic != name) continue;
+    finding->summary += LargestTenantText(usage, partition);
+    return;
+  }
 }
 
 Finding& AddFullLeases(const KeyUsage& usage, const char* advice, Findings* found) {
+  std::optional<uint32_t> partition;
+  if (usage.limit.has_partition()) partition = usage.limit.partition();
   return AddFinding(found, Severity::kWarning, "room",
                     absl::StrCat("topic ", usage.topic, " has ",
                                  RoughSize(static_cast<double>(usage.Total().size_bytes())),
                                  " of keys, and ", usage.LimitText(),
-                                 " are used; at the limit, new keys and locks are refused"))
+                                 " are used; at the limit, new keys and locks are refused",
+                                 LargestTenantText(usage, partition)))
       .Advise(advice, Suggest("topic describe", {usage.topic}), kKeysHeading);
 }
 

@@ -138,6 +138,16 @@ std::vector<Finding> ForPasting(std::vector<Finding> findings, const Session& se
   return findings;
 }
 
+// A bundle holds no key, and the name of a tenant is the start of one.
+void ForgetTenants(Survey* survey) {
+  for (SurveyedNode& node : survey->nodes) {
+    if (!node.report.has_value() || !node.report->has_key_tables()) continue;
+    for (v1::TopicKeyUsage& topic : *node.report->mutable_key_tables()->mutable_topics()) {
+      for (auto& partition : *topic.mutable_partitions()) partition.clear_largest_tenants();
+    }
+  }
+}
+
 std::optional<Error> WriteBundle(const std::string& path, const Survey& survey,
                                  const std::vector<Finding>& findings, const Session& session) {
   // The file is put in place by a rename, which would replace a device or a link.
@@ -176,14 +186,21 @@ ExitCode Doctor::Run(Session& session) {
     return session.Fail(CallKind::kRead, "doctor", *survey.nodes[0].error, "quorumctl status");
   }
   ExplainHandshakes(session, &survey);
-  std::vector<Finding> findings = Diagnose(survey);
-  if (!survey.cluster_error.has_value()) NoteStuckGroups(session, &findings);
+  std::vector<Finding> of_groups;
+  if (!survey.cluster_error.has_value()) NoteStuckGroups(session, &of_groups);
+  const auto diagnose = [&] {
+    std::vector<Finding> all = Diagnose(survey);
+    all.insert(all.end(), of_groups.begin(), of_groups.end());
+    return all;
+  };
+  const std::vector<Finding> findings = diagnose();
   session.streams.out << (session.json ? Line(DoctorJson(survey, findings, /*with_details=*/false))
                                        : DoctorText(survey, ForPasting(findings, session),
                                                     session.streams.out_has_colour))
                       << std::flush;
   if (!bundle.has_value()) return DoctorExitCode(findings);
-  if (const auto error = WriteBundle(*bundle, survey, findings, session)) {
+  ForgetTenants(&survey);
+  if (const auto error = WriteBundle(*bundle, survey, diagnose(), session)) {
     session.Explain("the bundle was not written", error->message, "name another file");
     return ExitCode::kFailed;
   }

@@ -111,6 +111,9 @@ Settings:
                    changes that to prefix; default none
   key.leases       with a partitioner: true allows TTLs, and only KeyService may write. It is fixed
                    at creation. --leases sets both; default false
+  tenant.bytes     with key.partitioner=prefix: a new key may not take its tenant's keys beyond this
+                   much memory, nor a larger value beyond twice as much. Appends are not checked.
+                   From 1 to 2^60; -1 is no limit; default -1
   deletion.protection
                    true refuses topic delete, and a restore that would replace the topic. It does
                    not stop trims, retention or the deletion of keys; default false

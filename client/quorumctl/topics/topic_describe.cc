@@ -2,14 +2,17 @@
 #include <chrono>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "client/quorumctl/cli/complete_since.h"
 #include "client/quorumctl/cli/entries.h"
+#include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cluster/key_usage.h"
+#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -31,6 +34,25 @@ std::optional<std::string> ReachOfHistory(const std::string& topic, const Sessio
     latest = std::max(latest, CompleteSince(entry));
   }
   return latest;
+}
+
+// A topic whose keys have no slash gets no table.
+void AddLargestTenants(const KeyUsage& usage, const Session& session, std::string* lines,
+                       Json* keys) {
+  Json& list = (*keys)["largestTenants"] = Json::array();
+  Table table({"LARGEST TENANTS", Numeric("KEYS"), Numeric("MEMORY")});
+  bool has_names = false;
+  for (const v1::TopicKeyUsage::Tenant& tenant : usage.LargestTenants()) {
+    Json json{{"keyCount", absl::StrCat(tenant.key_count())},
+              {"sizeBytes", absl::StrCat(tenant.size_bytes())}};
+    AddBytes("name", tenant.name(), session.json_bytes, &json);
+    list.push_back(std::move(json));
+    has_names |= !tenant.name().empty();
+    table.AddRow({tenant.name().empty() ? "(no slash)" : text::Shown(tenant.name()) + "/",
+                  absl::StrCat(tenant.key_count()),
+                  RoughSize(static_cast<double>(tenant.size_bytes()))});
+  }
+  if (has_names) absl::StrAppend(lines, "\n", table.ToString());
 }
 
 struct TopicDescribe : Command {
@@ -76,6 +98,7 @@ struct TopicDescribe : Command {
       }
       absl::StrAppend(&lines, keys.empty() ? "\n" : "", "history: ", reach, "\n");
     }
+    if (!keys.empty()) AddLargestTenants(keys.front(), session, &lines, &json["keys"]);
     return session.Show(json, lines);
   }
 };
@@ -90,7 +113,13 @@ Keys:
     nearest limit ("keys" in JSON).
   - The figures cover only the key tables that the responding nodes have in memory, as of each
     table's last use, because neither command loads a table.
-  - A caller with only topic roles sees these figures for a topic that it names.)");
+  - A caller with only topic roles sees these figures for a topic that it names.
+
+Tenants:
+  - A tenant is the keys with the same text before the first /, not counting a leading one. The
+    five largest are shown to a caller with read on the whole topic, or with observe.
+  - Each partition reports only its five largest, so without key.partitioner=prefix a tenant may
+    be larger than shown. A table that is too large reports the part that did fit.)");
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

@@ -35,12 +35,15 @@ absl::Status ReadTopicSettings(const FileJson& object, TopicConfig* config) {
     }
     (*config)[name] = SettingValue(name, PlainText(value));
   }
-  // Without cleanup.policy or lead.timeout.ms, those of the present topic count, which are not
-  // known yet.
+  // Without cleanup.policy, key.partitioner or lead.timeout.ms, those of the present topic count,
+  // which are not known yet.
   absl::Status status;
   for (const auto kind : {CleanupPolicy::Kind::kCompact, CleanupPolicy::Kind::kDelete}) {
     CleanupPolicy widest{kind};
     widest.lead.timeout_ms = kLeadTimeoutMsMax;
+    if (kind == CleanupPolicy::Kind::kCompact && config->count("tenant.bytes") > 0) {
+      widest.partitioner = KeyPartitioner::kPrefix;
+    }
     status = topics::ParseTopicConfig(*config, widest).status();
     if (status.ok()) return status;
   }

@@ -28,6 +28,7 @@ constexpr char kLeadGraceMs[] = "lead.grace.ms";
 constexpr char kLeadStandbys[] = "lead.standbys";
 constexpr char kPartitioner[] = "key.partitioner";
 constexpr char kLeases[] = "key.leases";
+constexpr char kTenantBytes[] = "tenant.bytes";
 constexpr char kDeletionProtection[] = "deletion.protection";
 // Kafka's default, which means no deadline.
 constexpr char kKafkasNoLag[] = "9223372036854775807";
@@ -96,6 +97,7 @@ struct LimitRule {
 constexpr LimitRule kRetentionMsRule{Kind::kDelete, 0, kPolicyMsMax};
 constexpr LimitRule kRetentionBytesRule{Kind::kDelete, 0, kBytesMax};
 constexpr LimitRule kCompactionLagRule{Kind::kCompact, 1, kPolicyMsMax};
+constexpr LimitRule kTenantBytesRule{Kind::kCompact, 1, kBytesMax};
 
 template <typename Number>
 absl::Status SetLimit(const TopicConfig::value_type& setting, Kind kind, const LimitRule& rule,
@@ -145,6 +147,11 @@ bool HasHistorySettings(const CleanupPolicy& policy) {
 }
 
 absl::Status CheckCombination(const CleanupPolicy& policy) {
+  if (policy.tenant_bytes.has_value() && policy.partitioner != KeyPartitioner::kPrefix) {
+    return absl::InvalidArgumentError(absl::StrCat(kTenantBytes, " needs ", kPartitioner,
+                                                   "=prefix, but the partitioner is ",
+                                                   PartitionerName(policy.partitioner)));
+  }
   if (HasHistorySettings(policy) && policy.kind != Kind::kCompact) {
     return absl::InvalidArgumentError(
         absl::StrCat(policy.keeps_history() ? kHistoryMs : kHistoryBytes,
@@ -212,14 +219,18 @@ absl::StatusOr<CleanupPolicy> ReadSettings(const TopicConfig& config, CleanupPol
       status = SetPartitioner(value, &base.partitioner);
     } else if (name == kLeases) {
       status = SetSwitch(setting, &base.leases_keys);
+    } else if (name == kTenantBytes) {
+      // The partitioner that it needs implies the policy.
+      status = SetLimit(setting, kTenantBytesRule.kind, kTenantBytesRule, &base.tenant_bytes);
     } else if (name == kDeletionProtection) {
       status = SetSwitch(setting, &base.deletion_protection);
     } else {
-      status = absl::InvalidArgumentError(absl::StrCat(
-          "a topic has no setting ", Quote(name), "; the settings are ", kPolicy, ", ",
-          kRetentionMs, ", ", kRetentionBytes, ", ", kCompactionLagMs, ", ", kHistoryMs, ", ",
-          kHistoryBytes, ", ", kSegmentBytes, ", ", kPartitioner, ", ", kLeases, ", ",
-          kDeletionProtection, ", ", kLeadTimeoutMs, ", ", kLeadGraceMs, " and ", kLeadStandbys));
+      status = absl::InvalidArgumentError(
+          absl::StrCat("a topic has no setting ", Quote(name), "; the settings are ", kPolicy, ", ",
+                       kRetentionMs, ", ", kRetentionBytes, ", ", kCompactionLagMs, ", ",
+                       kHistoryMs, ", ", kHistoryBytes, ", ", kSegmentBytes, ", ", kPartitioner,
+                       ", ", kLeases, ", ", kTenantBytes, ", ", kDeletionProtection, ", ",
+                       kLeadTimeoutMs, ", ", kLeadGraceMs, " and ", kLeadStandbys));
     }
     if (!status.ok()) return status;
   }
@@ -294,6 +305,7 @@ TopicConfig FormatTopicConfig(const CleanupPolicy& policy) {
   }
   if (policy.hashes_keys()) config[kPartitioner] = PartitionerName(policy.partitioner);
   if (policy.leases_keys) config[kLeases] = "true";
+  if (policy.tenant_bytes.has_value()) config[kTenantBytes] = absl::StrCat(*policy.tenant_bytes);
   if (policy.deletion_protection) config[kDeletionProtection] = "true";
   const LeadSettings& lead = policy.lead;
   const LeadSettings usual;

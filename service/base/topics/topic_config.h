@@ -10,6 +10,7 @@
 //   lead.timeout.ms, lead.grace.ms, lead.standbys  see lead_settings.h
 //   key.partitioner  only with compact; none (default), murmur2 or prefix
 //   key.leases       only with a partitioner; false (default) or true
+//   tenant.bytes     only with the prefix partitioner; -1 (default) means no limit
 //   deletion.protection  false (default) or true
 //
 // Numbers are decimal and have no unit. An empty value stands for the default.
@@ -62,8 +63,8 @@ absl::StatusOr<CleanupPolicy> AlterPolicy(const TopicConfig& config, const Clean
 absl::Status CheckPolicyChange(const CleanupPolicy& before, const CleanupPolicy& after);
 
 // The settings that apply to the policy, defaults included. Parsing them gives `policy` again.
-// max.compaction.lag.ms, history.*, lead.*, key.* and deletion.protection are named only if they
-// differ from the defaults of CleanupPolicy.
+// max.compaction.lag.ms, history.*, lead.*, key.*, tenant.bytes and deletion.protection are named
+// only if they differ from the defaults of CleanupPolicy.
 TopicConfig FormatTopicConfig(const CleanupPolicy& policy);
 
 }  // namespace quorum::topics

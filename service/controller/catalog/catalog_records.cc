@@ -117,6 +117,7 @@ void Fill(const CleanupPolicy& policy, wire::TopicSettings* message) {
   message->set_hashes_first_component(policy.partitioner == KeyPartitioner::kPrefix);
   message->set_deletion_protection(policy.deletion_protection);
   message->set_leases_keys(policy.leases_keys);
+  if (policy.tenant_bytes.has_value()) message->set_tenant_bytes(*policy.tenant_bytes);
   message->set_history_ms(policy.history_ms);
   if (policy.history_bytes != kHistoryBytesDefault)
     message->set_history_bytes(policy.history_bytes);
@@ -312,6 +313,7 @@ absl::StatusOr<CleanupPolicy> Read(const wire::TopicSettings& message) {
   }
   policy.deletion_protection = message.deletion_protection();
   policy.leases_keys = message.leases_keys();
+  if (message.has_tenant_bytes()) policy.tenant_bytes = message.tenant_bytes();
   if (message.history_ms() < 0 || message.history_ms() > kPolicyMsMax) {
     return absl::DataLossError("it gives a topic a history that is out of range");
   }

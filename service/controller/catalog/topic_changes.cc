@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "service/base/format_level.h"
 #include "service/base/generation.h"
 #include "service/base/plant.h"
 #include "service/base/topics/topic_config.h"
@@ -145,6 +146,16 @@ absl::StatusOr<CleanupPolicy> PolicyOf(const Facts& facts, const TopicCreation& 
              : topics::ParseTopicConfig(creation.config, {}, segment_min);
 }
 
+// An older node would drop the setting.
+std::optional<Judgement> RefuseEarlySetting(const Facts& facts, const CleanupPolicy& policy) {
+  const uint32_t level = facts.catalog.format_level();
+  if (!policy.tenant_bytes.has_value() || level >= kFormatLevelTenants) return std::nullopt;
+  return Refuse(ControllerError::kLevelTooLow,
+                absl::StrCat("tenant.bytes needs format level ", kFormatLevelTenants,
+                             ", but the cluster has ", level,
+                             ": update all nodes, and run 'quorumctl cluster upgrade'"));
+}
+
 // The name belongs to `existing`. That is a success if the same replacement has made it.
 Judgement JudgeTakenName(const Facts& facts, const TopicCreation& creation,
                          const CleanupPolicy& policy, const Topic& existing) {
@@ -215,6 +226,7 @@ Judgement ChangeSettings(const Facts& facts, Topic topic, const topics::TopicCon
     return RefuseField("config", std::string(status.message()));
   }
   if (*policy == topic.policy) return {};
+  if (auto refusal = RefuseEarlySetting(facts, *policy)) return *std::move(refusal);
   topic.policy = *policy;
   Judgement judgement;
   judgement.Write(topic);
@@ -344,6 +356,7 @@ Judgement Judge(const Facts& facts, const TopicCreation& creation) {
     return JudgeTakenName(facts, creation, *policy, *existing);
   }
   if (auto refusal = RefuseNumbers(facts, creation)) return *std::move(refusal);
+  if (auto refusal = RefuseEarlySetting(facts, *policy)) return *std::move(refusal);
   if (existing == nullptr && creation.replaces.has_value()) {
     return Refuse(ControllerError::kUnknownTopic,
                   absl::StrCat("there is no topic ", creation.name, " to replace"));

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/admin.pb.h"
 #include "service/access/principal.h"
+#include "service/access/table.h"
 #include "service/base/topics/topic_config.h"
 #include "service/frontend/admin/describe_quorum.h"
 #include "service/frontend/admin/handlers.h"
@@ -190,6 +191,17 @@ void ServeListTopics(const ClientCall<v1::ListTopicsRequest, v1::ListTopicsRespo
       });
 }
 
+// The names of tenants are parts of keys, which not everybody who may describe a topic may read.
+void HideTenants(const ClientParts& parts, const Caller* caller, v1::TopicKeyUsage* keys) {
+  if (caller == nullptr) return;
+  const std::shared_ptr<const access::Table> table = parts.catalog.Access().Get();
+  if (table != nullptr && (table->Allows(caller->principal(), access::Role::kRead, keys->topic()) ||
+                           table->HasAnywhere(caller->principal(), access::Role::kObserve))) {
+    return;
+  }
+  for (auto& partition : *keys->mutable_partitions()) partition.clear_largest_tenants();
+}
+
 void ServeDescribeTopic(const ClientCall<v1::DescribeTopicRequest, v1::DescribeTopicResponse>& call,
                         const std::function<void(v1::TopicKeyUsage*)>& report_keys) {
   ResolveTopic(call.parts, call.options, call.request.name(), 0, std::nullopt,
@@ -207,6 +219,7 @@ void ServeDescribeTopic(const ClientCall<v1::DescribeTopicRequest, v1::DescribeT
                  keys->set_node_id(call.parts.self.self.id.value());
                  call.parts.workers.Post([call, report_keys, keys] {
                    report_keys(keys);
+                   HideTenants(call.parts, call.options.caller.get(), keys);
                    call.Finish(grpc::Status::OK);
                  });
                });

@@ -53,6 +53,10 @@ bool KeyService::IsLoaded(PartitionId partition) const { return tables_->IsLoade
 
 bool KeyService::IsLoading(PartitionId partition) const { return tables_->IsLoading(partition); }
 
+std::vector<TenantSize> KeyService::LargestTenants(PartitionId partition) const {
+  return tables_->LargestTenants(partition);
+}
+
 KeyStats KeyService::stats() const {
   KeyStats stats = tables_->stats();
   stats.repeated_writes = writes_->repeated_writes;

@@ -5,7 +5,9 @@
 #pragma once
 
 #include <memory>
+#include <vector>
 
+#include "service/frontend/keys/table/tenants.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/client_service.h"
 #include "service/rpc/key_stats.h"
@@ -27,6 +29,7 @@ class KeyService : public ClientService {
   // See KeyTables.
   bool IsLoaded(PartitionId partition) const;
   bool IsLoading(PartitionId partition) const;
+  std::vector<TenantSize> LargestTenants(PartitionId partition) const;
   TxnParts& writes() { return *writes_; }
 
  private:

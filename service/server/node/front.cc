@@ -113,6 +113,19 @@ void AddCounts(const transport::Authorizer& authorizer, CredentialStats* stats) 
                             {"client", state.plaintext_of_clients.load()}};
 }
 
+// Names up to `count` tenants of each partition.
+void ReportTenants(const transport::KeyService& keys, size_t count, v1::TopicKeyUsage* usage) {
+  for (v1::TopicKeyUsage::Partition& partition : *usage->mutable_partitions()) {
+    const auto largest = keys.LargestTenants({TopicId(usage->topic_id()), partition.partition()});
+    for (size_t i = 0; i < std::min(count, largest.size()); ++i) {
+      v1::TopicKeyUsage::Tenant* tenant = partition.add_largest_tenants();
+      tenant->set_name(largest[i].name);
+      tenant->set_key_count(largest[i].keys);
+      tenant->set_size_bytes(largest[i].bytes);
+    }
+  }
+}
+
 }  // namespace
 
 Front::Front(const ServeConfig& config, const Parts& parts)
@@ -160,6 +173,7 @@ Front::Front(const ServeConfig& config, const Parts& parts)
     for (const transport::TopicKeyStats& topic : keys.topics) {
       if (topic.id != TopicId(usage->topic_id())) continue;
       ReportTopicKeys(topic, client_parts_.self.self, client_parts_.hints, usage);
+      ReportTenants(key_service_, /*count=*/SIZE_MAX, usage);
     }
   });
   admin_service_.AddSetStopNotice(
@@ -214,8 +228,9 @@ v1::DescribeNodeResponse Front::Describe(const ServeConfig& config, const NodeSt
   report.set_rack(config.controller.rack);
   for (const transport::TopicKeyStats* topic : RankKeyTopics(stats.keys)) {
     if (report.key_tables().topics_size() == kReportedKeyTopicsMax) break;
-    ReportTopicKeys(*topic, stats.self, client_parts_.hints,
-                    report.mutable_key_tables()->add_topics());
+    v1::TopicKeyUsage* usage = report.mutable_key_tables()->add_topics();
+    ReportTopicKeys(*topic, stats.self, client_parts_.hints, usage);
+    ReportTenants(key_service_, /*count=*/1, usage);
   }
   if (with_details) {
     *report.mutable_details() = NodeDetails(stats, config.flags, LastWarnings::OfProcess().Read());

@@ -6,7 +6,7 @@ usage: key_usage_test.py QUORUMD QUORUMCTL
 import json
 
 import case_report
-from gate_support import alter_access, call, grant
+from gate_support import alter_access, call, grant, must
 from key_case import KEYS, KIB, LEASES, KeyCase, Keys
 from quorumctl_case import QUORUMD, QuorumctlCase
 from secure_cluster import SecureCluster
@@ -52,6 +52,39 @@ class KeyUsageTest(KeyCase):
         self.assertGreater(self.cluster.metric(home.node, gauge), 0.8)
 
 
+class LargestTenantsTest(KeyCase):
+    node_count = 1
+    flags = ("--table-memory=1MiB",)
+
+    def test_describe_ranks_the_tenants_of_all_partitions(self):
+        (keys,) = self.create("ranked", 3, config=KEYS | {"key.partitioner": "prefix"})
+        for number in range(1, 8):
+            keys.fill({f"t{number}/{key}": "v" for key in range(number)})
+        keys.put("flat", "v" * 2 * KIB)
+        keys.map()
+        tenants = json.loads(self.ctl("topic describe ranked -o json-text").stdout)["keys"]
+        self.assertEqual([(one["nameText"], one["keyCount"]) for one in tenants["largestTenants"]],
+                         [("", "1"), ("t7", "7"), ("t6", "6"), ("t5", "5"), ("t4", "4")])
+        self.assertRegex(self.ctl("topic describe ranked").stdout,
+                         r"LARGEST TENANTS.*\n\(no slash\) +1 .*\nt7/ +7 ")
+
+    def test_doctor_names_the_tenant_that_fills_the_memory_but_its_bundle_does_not(self):
+        (keys,) = self.create("shared")
+        keys.put("modest/db", "v")
+        keys.fill({f"greedy/{number}": "v" * 10 * KIB for number in range(88)})
+        keys.map()
+        self.assertIn("its largest tenant is greedy/ with 8", self.ctl("doctor", 10).stdout)
+        keys.fill({f"greedy/{number}": "v" * 10 * KIB for number in range(88, 150)})
+        self.assertEqual(keys.call("List").reason, "QUOTA_EXCEEDED")
+        self.assertIn("in shared:0; its largest tenant is greedy/ with at least",
+                      " ".join(self.ctl("doctor --bundle=bundle.json", 10).stdout.split()))
+        self.assertIn("greedy/", self.ctl("topic describe shared").stdout)
+        bundle = (self.folder / "bundle.json").read_text()
+        self.assertIn("in shared:0", bundle)
+        for trace in ("greedy", "largestTenants"):
+            self.assertNotIn(trace, bundle)
+
+
 class TenantTest(QuorumctlCase):
     def test_a_tenant_sees_only_its_own_keys(self):
         cluster = self.enterContext(SecureCluster(QUORUMD, str(self.folder), 1))
@@ -70,6 +103,24 @@ class TenantTest(QuorumctlCase):
             for outcome in (call(channel, "DescribeTopic", name="theirs", with_keys=True),
                             call(channel, "DescribeNode")):
                 self.assertEqual(outcome.reason, "ACCESS_DENIED")
+
+    def test_only_readers_and_observers_see_the_names_of_tenants(self):
+        cluster = self.enterContext(SecureCluster(QUORUMD, str(self.folder / "names"), 1))
+        cluster.start()
+        cluster.create_topic("shared", 1, 1, KEYS)
+        keys = Keys(self.enterContext(cluster.channel(1)), "shared", 1)
+        keys.put("acme/db", "1")
+        keys.map()
+        alter_access(cluster, put_grants=[
+            grant("cn:reader", "read", "shared"), grant("cn:observer", "observe"),
+            grant("cn:writer", "write", "shared"), grant("cn:writer", "read", "other"),
+            grant("cn:tenant", "read", "shared/bolt/*")])
+        for name, shown in (("reader", [b"acme"]), ("observer", [b"acme"]), ("writer", []),
+                            ("tenant", [])):
+            with cluster.channel(1, cluster.authority.issue(name)) as channel:
+                usage = must(channel, "DescribeTopic", name="shared", with_keys=True).keys
+            (table,) = usage.partitions
+            self.assertEqual([tenant.name for tenant in table.largest_tenants], shown, name)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,5 @@
-"""Tests the verbs of quorumctl with `key.partitioner=prefix` and with `deletion.protection`.
+"""Tests the verbs of quorumctl with `key.partitioner=prefix`, `tenant.bytes` and
+`deletion.protection`.
 
 usage: quorumctl_topic_settings_test.py QUORUMD QUORUMCTL
 """
@@ -55,6 +56,28 @@ class PrefixTest(KeyCase):
         self.ctl("topic create live --leases --by-prefix --partitions=4")
         for tenant in TENANTS[:4]:
             self.ctl(f"lock live {tenant}/deploy -- true")
+
+    def test_the_limit_of_tenants_survives_a_rewrite_and_a_restore(self) -> None:
+        self.refuses("topic create limited --keys --config=tenant.bytes=1KiB", 5,
+                     "needs key.partitioner=prefix")
+        self.ctl("topic create limited --keys --by-prefix --config=tenant.bytes=1KiB")
+        # Appends are not checked, and a restore must bring back a tenant beyond its limit.
+        self.ctl("append limited -K=", stdin=f"acme/big={'v' * 3000}\n")
+        self.ctl("backup limited --to=limited")
+        self.ctl("rewrite limited --from=limited --to=split --partitions=2 --keys")
+        self.ctl("restore limited --from=split --as=split")
+        self.assertEqual(len(self.rows("list split")), 1)
+        self.refuses("put split acme/db v", 1, "tenant.bytes=1024")
+        self.ctl("put split bolt/db v")
+        self.ctl("topic alter split --config=tenant.bytes=-1")
+        self.ctl("put split acme/db v")
+
+    def test_a_file_limits_the_tenants_of_a_topic_without_naming_its_partitioner(self) -> None:
+        self.ctl("topic create applied --keys --by-prefix")
+        topics = {"topics": [{"name": "applied", "config": {"tenant.bytes": "1MiB"}}]}
+        (self.folder / "topics.json").write_text(json.dumps(topics))
+        self.ctl("topic apply topics.json")
+        self.assertEqual(self.json("topic describe applied")["config"]["tenant.bytes"], "1048576")
 
     def test_a_rewrite_shards_a_topic_and_keeps_its_partitioner(self) -> None:
         self.ctl("topic create one --keys")

@@ -45,6 +45,22 @@ TEST(BirthTest, FoundersOfAnEarlierReleaseBeginAtTheLowestLevel) {
   EXPECT_GE(LeadersCatalog(cluster).founding_number(), kFoundingNumberMin);
 }
 
+TEST(BirthTest, TheLimitOfTenantsWaitsForItsLevel) {
+  MiniCluster cluster(1, 0, nullptr, kFormatLevelTenants - 1);
+  ASSERT_TRUE(AwaitAllRegistered(cluster));
+  TopicCreation creation;
+  creation.name = "t";
+  creation.config = {
+      {"cleanup.policy", "compact"}, {"key.partitioner", "prefix"}, {"tenant.bytes", "1000"}};
+  EXPECT_EQ(cluster.Ask(creation).error, ControllerError::kLevelTooLow);
+  creation.config["tenant.bytes"] = "-1";
+  ASSERT_EQ(cluster.Ask(creation).error, ControllerError::kNone);
+  const TopicAlteration limit{"t", std::nullopt, {{"tenant.bytes", "1000"}}};
+  EXPECT_EQ(cluster.Ask(limit).error, ControllerError::kLevelTooLow);
+  ASSERT_EQ(cluster.Ask(ClusterUpgrade()).error, ControllerError::kNone);
+  EXPECT_EQ(cluster.Ask(limit).error, ControllerError::kNone);
+}
+
 TEST(BirthTest, IdsBeginWithTheFoundingNumberUnderEveryController) {
   MiniCluster cluster(3, 0);
   ASSERT_TRUE(AwaitAllRegistered(cluster));

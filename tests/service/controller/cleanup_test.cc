@@ -139,8 +139,11 @@ TEST_F(CleanupTest, EachSettingOutlastsAFoldAndARestart) {
   const topics::TopicConfig further = {{"deletion.protection", "true"},
                                        {"max.compaction.lag.ms", "9000"},
                                        {"lead.timeout.ms", "20000"},
-                                       {"lead.standbys", "1"}};
+                                       {"lead.standbys", "1"},
+                                       {"tenant.bytes", "7000"}};
   EXPECT_EQ(Alter("tenants", further).error, Error::kNone);
+  EXPECT_EQ(Alter("keys", {{"tenant.bytes", "7000"}}).field, "config");
+  EXPECT_EQ(Alter("tenants", {{"tenant.bytes", "0"}}).field, "config");
   EXPECT_EQ(Alter("tenants", keys).field, "config");
   EXPECT_EQ(Alter("keys", by_prefix).field, "config");
   Fold();
@@ -149,6 +152,7 @@ TEST_F(CleanupTest, EachSettingOutlastsAFoldAndARestart) {
   EXPECT_EQ(policy.partitioner, KeyPartitioner::kPrefix);
   EXPECT_TRUE(policy.deletion_protection);
   EXPECT_EQ(policy.compaction_lag_ms, 9000);
+  EXPECT_EQ(policy.tenant_bytes, 7000u);
   EXPECT_EQ(policy.lead, (LeadSettings{20'000, 20'000, 1}));
   EXPECT_EQ(topics::ParseTopicConfig(topics::FormatTopicConfig(policy)).value(), policy);
 }

@@ -179,6 +179,10 @@ void SimFrontend::Serve(const std::string& path, transport::ServerCall& call, bo
 
 transport::KeyStats SimFrontend::key_stats() const { return services_->key_service.stats(); }
 
+std::vector<transport::TenantSize> SimFrontend::LargestTenants(PartitionId partition) const {
+  return services_->key_service.LargestTenants(partition);
+}
+
 bool SimFrontend::LoadsKeys(PartitionId partition) const {
   return services_->key_service.IsLoading(partition);
 }

@@ -12,10 +12,12 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "service/base/ids.h"
 #include "service/base/prng.h"
 #include "service/controller/api/catalog_api.h"
+#include "service/frontend/keys/table/tenants.h"
 #include "service/frontend/lead/lead_driver.h"
 #include "service/rpc/address_book.h"
 #include "service/rpc/key_stats.h"
@@ -56,6 +58,7 @@ class SimFrontend final : public CallListener {
   void Serve(const std::string& path, transport::ServerCall& call, bool from_client) override;
 
   transport::KeyStats key_stats() const;
+  std::vector<transport::TenantSize> LargestTenants(PartitionId partition) const;
   bool LoadsKeys(PartitionId partition) const;
   // The memory that readers hold.
   size_t reader_bytes() const;

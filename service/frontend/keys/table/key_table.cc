@@ -33,21 +33,24 @@ bool KeyTable::Continue(const RecordBatch& batch, const Clock& clock) {
 void KeyTable::Apply(const RecordView& record, const Clock& clock) {
   const std::optional<Duration> ttl =
       leases_keys_ && record.value.has_value() ? MarksOf(record.bytes).ttl : std::nullopt;
+  size_t old_bytes = 0;
   auto row = rows_.lower_bound(*record.key);
   if (row == rows_.end() || row->first != *record.key) {
     row = rows_.emplace_hint(row, *record.key, KeptRecord());
   } else {
-    bytes_ -= kRowBytes + row->first.size() + row->second.bytes.size();
+    old_bytes = kRowBytes + row->first.size() + row->second.bytes.size();
     const bool is_permanent = record.value.has_value() && !ttl.has_value();
     if (!is_permanent || !Planted(Plant::kPermanentPutKeepsLease))
       leases_.Remove(row->second.offset);
   }
+  const size_t new_bytes = record.value.has_value() ? BytesOf(record) : 0;
+  bytes_ = bytes_ - old_bytes + new_bytes;
+  tenants_.ResizeRow(*record.key, old_bytes, new_bytes);
   if (!record.value.has_value()) {
     rows_.erase(row);
     return;
   }
   row->second.Assign(record);
-  bytes_ += BytesOf(record);
   if (!ttl.has_value()) return;
   MonoTime from = clock.Now();
   if (Planted(Plant::kLeaseCountsFromTimestamp)) {
@@ -57,7 +60,10 @@ void KeyTable::Apply(const RecordView& record, const Clock& clock) {
 }
 
 void KeyTable::Reset() {
-  if (!rows_.empty()) workers_.Post([freed = Share(std::exchange(rows_, {}))] {});
+  if (!rows_.empty()) {
+    workers_.Post(
+        [rows = Share(std::exchange(rows_, {})), tenants = Share(std::exchange(tenants_, {}))] {});
+  }
   bytes_ = 0;
   leases_.Reset();
   position.reset();

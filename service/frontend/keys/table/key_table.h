@@ -21,6 +21,7 @@
 #include "service/base/time.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/keys/table/leases.h"
+#include "service/frontend/keys/table/tenants.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/scheduler.h"
 
@@ -49,11 +50,16 @@ class KeyTable {
   static size_t BytesOf(const RecordView& record) {
     return kRowBytes + record.key->size() + record.bytes.size();
   }
+  // The same before the record is encoded, which adds some bytes.
+  static size_t LeastBytesOf(absl::string_view key, absl::string_view value) {
+    return kRowBytes + 2 * key.size() + value.size();
+  }
   bool leases_keys() const { return leases_keys_; }
   Leases& leases() { return leases_; }
+  const Tenants& tenants() const { return tenants_; }
   size_t size() const { return rows_.size(); }
   // An estimate of its memory.
-  size_t bytes() const { return bytes_ + leases_.bytes(); }
+  size_t bytes() const { return bytes_ + leases_.bytes() + tenants_.bytes(); }
 
   // Where the next refresh begins; absent if the table must be loaded.
   std::optional<OffsetAndEpoch> position;
@@ -72,6 +78,7 @@ class KeyTable {
   Rows rows_;
   size_t bytes_ = 0;
   Leases leases_;
+  Tenants tenants_;
 };
 
 }  // namespace quorum::transport

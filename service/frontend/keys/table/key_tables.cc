@@ -173,6 +173,7 @@ void KeyTables::Conclude(PartitionId partition, RefreshResult outcome, const Ref
   {
     MutexLock lock(&mutex_);
     Entry& entry = entries_.at(partition);
+    if (entry.table != nullptr) entry.largest_tenants = entry.table->tenants().Largest();
     if (NoteScanSize(partition, result)) outcome = RefreshResult::kReload;
     if (outcome == RefreshResult::kKeep && entry.table != nullptr) {
       if (!Fit(partition, entry.table->bytes(), /*complete=*/result.status.ok()))
@@ -456,6 +457,14 @@ KeyStats KeyTables::stats() const {
         {id.index, entry.keys, memory_.BytesOf(id), entry.leases, too_large});
   }
   return stats;
+}
+
+std::vector<TenantSize> KeyTables::LargestTenants(PartitionId partition) const {
+  MutexLock lock(&mutex_);
+  const auto found = entries_.find(partition);
+  if (found == entries_.end()) return {};
+  if (found->second.keys == 0 && !memory_.IsTooLarge(partition, parts_.clock.Now())) return {};
+  return found->second.largest_tenants;
 }
 
 }  // namespace quorum::transport

@@ -38,6 +38,7 @@
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/keys/table/table_memory.h"
 #include "service/frontend/keys/table/table_refresh.h"
+#include "service/frontend/keys/table/tenants.h"
 #include "service/rpc/key_stats.h"
 
 namespace quorum::transport {
@@ -92,6 +93,8 @@ class KeyTables final : public TableRefresh::Owner, public std::enable_shared_fr
   ClientParts& parts() { return parts_; }
   // Only the fields about tables.
   KeyStats stats() const;
+  // As of the last refresh. For a table that is too large, those of the part that did fit.
+  std::vector<TenantSize> LargestTenants(PartitionId partition) const;
 
  private:
   using RefreshResult = TableRefresh::RefreshResult;
@@ -118,6 +121,8 @@ class KeyTables final : public TableRefresh::Owner, public std::enable_shared_fr
     // As of the last refresh.
     size_t keys = 0;
     size_t leases = 0;
+    // They outlive the table, to show who has made it too large.
+    std::vector<TenantSize> largest_tenants = {};
     // The requests of the running refresh, and those of the next one.
     Requests serving = {};
     Requests waiting = {};

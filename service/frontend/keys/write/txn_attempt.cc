@@ -1,6 +1,8 @@
 #include "service/frontend/keys/write/txn_attempt.h"
 
 #include <algorithm>
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 #include <variant>
@@ -8,6 +10,7 @@
 
 #include "service/base/plant.h"
 #include "service/frontend/keys/table/table_read.h"
+#include "service/frontend/keys/write/tenant_limit.h"
 #include "service/frontend/routing/leader_watermark.h"
 #include "service/frontend/routing/routed_call.h"
 #include "service/frontend/write/append_result.h"
@@ -33,8 +36,13 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
       : TxnAttempt(std::move(attempt)), tables_(tables), turns_(turns), parts_(tables.parts()) {}
 
   void Start() {
-    const bool puts_beside_leases = partition.leases_keys && !txn.request().puts().empty();
-    if (!txn.HasKeyConditions() && !puts_beside_leases) return Append(nullptr);
+    if (partition.partitioner == KeyPartitioner::kPrefix) {
+      const auto view = parts_.catalog.FindTopic(partition.id.topic);
+      if (view != nullptr) tenant_bytes_ = view->policy.tenant_bytes;
+    }
+    const bool has_size_limit = partition.leases_keys || tenant_bytes_.has_value();
+    const bool puts_under_limit = has_size_limit && !txn.request().puts().empty();
+    if (!txn.HasKeyConditions() && !puts_under_limit) return Append(nullptr);
     if (stamp.has_value() && Planted(Plant::kStampIsLookedUpEarly)) return LookUpStamp();
     if (parts_.hints.Find(partition.id).leader == parts_.self.self) return Refresh();
     // A follower must not load a table for nothing.
@@ -103,7 +111,10 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
     false_ones_ = txn.FalseConditions(table, partition.id.topic);
     if (!false_ones_.empty()) return txn.KeyDiffers(false_ones_, table, partition.id, end);
     const bool yields = turn() == v1::TURN_YIELD && turns_.IsPromised(partition.id, *txn.LockKey());
-    return yields ? txn.OthersWait(end) : grpc::Status::OK;
+    if (yields) return txn.OthersWait(end);
+    if (!tenant_bytes_.has_value()) return grpc::Status::OK;
+    const auto error = CheckTenantLimit(txn.request(), table, *tenant_bytes_);
+    return error.has_value() ? error->ToGrpc() : grpc::Status::OK;
   }
 
   shard::AppendCall CallWith(BatchDraft draft) const {
@@ -240,6 +251,7 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
   KeyTables& tables_;
   Turns& turns_;
   ClientParts& parts_;
+  std::optional<uint64_t> tenant_bytes_;
   // The first ReadIndex of this attempt.
   std::optional<Offset> read_index_;
   // The conditions on keys that were false at the last refresh.
