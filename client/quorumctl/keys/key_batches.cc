@@ -148,7 +148,8 @@ void KeyBatches::Land() {
 
 void KeyBatches::Settle(std::vector<Write> writes, const Error& error) {
   const bool is_false = error.reason == v1::ERROR_REASON_CONDITION_FAILED;
-  const bool is_invalid = error.code == google::rpc::INVALID_ARGUMENT;
+  const bool is_invalid = error.code == google::rpc::INVALID_ARGUMENT ||
+                          (on_skipped_ && error.metadata.count("tenant") > 0);
   if (writes.size() == 1 && (is_false || (is_invalid && on_skipped_))) {
     Skip(writes.front(), error);
   } else if (is_false && SkipFalseConditions(error, &writes)) {

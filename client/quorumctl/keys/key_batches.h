@@ -65,8 +65,8 @@ class KeyBatches {
 
   using OnSkipped = std::function<void(const Write&, const Error&)>;
 
-  // `on_skipped` gets each write whose condition was false. It also gets the invalid ones, which
-  // are otherwise a failure.
+  // `on_skipped` gets each write whose condition was false. It also gets the invalid ones, and
+  // those of a full tenant, which are otherwise a failure.
   KeyBatches(const Session& session, const Topic& topic, Order order,
              OnSkipped on_skipped = nullptr)
       : session_(session),

@@ -89,6 +89,7 @@ class Undo {
                    written_.erase(place);
                    ++refused_;
                    Keep(place, error.reason == v1::ERROR_REASON_CONDITION_FAILED ? kLaterWrite
+                               : error.reason == v1::ERROR_REASON_QUOTA_EXCEEDED ? "tenant-full"
                                                                                  : "value-size");
                  }) {}
 
@@ -367,6 +368,7 @@ These keys are kept as they are, and listed with the reason:
   ttl          it has or had a TTL, and a lock must never return
   key-size     it is empty or above 4 KiB, so only append can write it
   value-size   a Put refuses its old value, which --dry-run does not foresee
+  tenant-full  its old value exceeds tenant.bytes, likewise. Raise that, and repeat the undo
 
 The warnings, and what to do:
   kept keys that were written in the period may still be damaged

@@ -108,6 +108,16 @@ class UndoTest(UndoCase):
         self.undo(f"cfg --prefix=web/ {second}")
         self.assertEqual(keys.map(), bad)
 
+    def test_a_full_tenant_keeps_no_other_from_being_restored(self):
+        (keys,) = self.create("tenants", config=KEPT | {"key.partitioner": "prefix"})
+        keys.fill({"full/k": "v" * 9000, "small/k": "old"})
+        self.ctl("topic alter tenants --config=tenant.bytes=4096")
+        times = from_now_on()
+        keys.must("Txn", deletes=[{"key": "full/k"}, {"key": "small/k"}])
+        mark()
+        self.assertEqual(self.undo(f"tenants --all {times}")[1], {"full/k": "tenant-full"})
+        self.assertEqual(keys.map(), {"small/k": "old"})
+
     def test_keep_new_deletes_no_key_and_neither_does_its_reverse(self):
         (keys,) = self.create("objects", config=KEPT)
         keys.fill({"changed": "old", "deleted": "old"})
