@@ -2136,7 +2136,7 @@ type TxnRequest_Condition_IfAbsent struct {
 
 type TxnRequest_Condition_IfOwner struct {
 	// This grant is the partition's current one, so a replaced owner writes nothing. At most one
-	// for a Txn. Once it is false, it never holds again.
+	// for a Txn. A replaced grant never holds again. If it is false, the error names it first.
 	IfOwner *TxnRequest_Owner `protobuf:"bytes,7,opt,name=if_owner,json=ifOwner,proto3,oneof"`
 }
 
@@ -2150,7 +2150,8 @@ func (*TxnRequest_Condition_IfAbsent) isTxnRequest_Condition_Condition() {}
 
 func (*TxnRequest_Condition_IfOwner) isTxnRequest_Condition_Condition() {}
 
-// The producer of a grant of Lead (lead.proto), or of a name (InitProducer).
+// The producer of a grant of Lead (lead.proto), or of a name (InitProducer). Only appends keep
+// the producer of a name from expiring.
 type TxnRequest_Owner struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its id. Required, and at least 2^62.

@@ -38,7 +38,7 @@ const (
 	ForwardRequest_METHOD_TXN ForwardRequest_Method = 2
 	// LogService.AppendBatch.
 	ForwardRequest_METHOD_APPEND_BATCH ForwardRequest_Method = 3
-	// LogService.ListOffsets, for a ReadIndex.
+	// LogService.ListOffsets, which also carries a ReadIndex.
 	ForwardRequest_METHOD_LIST_OFFSETS ForwardRequest_Method = 4
 )
 
@@ -638,7 +638,7 @@ func (*ReportPlansResponse) Descriptor() ([]byte, []int) {
 // The calls that have come since the sender's last message.
 type ForwardRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At most 1,024.
+	// At most 256 on one stream.
 	Calls         []*ForwardRequest_Call `protobuf:"bytes,1,rep,name=calls,proto3" json:"calls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -685,9 +685,7 @@ func (x *ForwardRequest) GetCalls() []*ForwardRequest_Call {
 type ForwardResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In any order.
-	Answers []*ForwardResponse_Answer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
-	// True: the receiver is stopping. The sender sends no further calls, and closes its side.
-	Stopping      bool `protobuf:"varint,2,opt,name=stopping,proto3" json:"stopping,omitempty"`
+	Answers       []*ForwardResponse_Answer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -727,13 +725,6 @@ func (x *ForwardResponse) GetAnswers() []*ForwardResponse_Answer {
 		return x.Answers
 	}
 	return nil
-}
-
-func (x *ForwardResponse) GetStopping() bool {
-	if x != nil {
-		return x.Stopping
-	}
-	return false
 }
 
 // The entries for one topic.
@@ -1356,7 +1347,7 @@ type ForwardRequest_Call struct {
 	Principal string `protobuf:"bytes,3,opt,name=principal,proto3" json:"principal,omitempty"`
 	// The time until the call's deadline, in microseconds. At most an hour counts.
 	TimeoutUs uint64 `protobuf:"varint,4,opt,name=timeout_us,json=timeoutUs,proto3" json:"timeout_us,omitempty"`
-	// The method's request, at most 16 KiB.
+	// The method's request. With the principal, at most 16 KiB.
 	Request       []byte `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1614,10 +1605,9 @@ const file_quorum_v1_node_proto_rawDesc = "" +
 	"\n" +
 	"METHOD_TXN\x10\x02\x12\x17\n" +
 	"\x13METHOD_APPEND_BATCH\x10\x03\x12\x17\n" +
-	"\x13METHOD_LIST_OFFSETS\x10\x04\"\xe8\x01\n" +
+	"\x13METHOD_LIST_OFFSETS\x10\x04\"\xcc\x01\n" +
 	"\x0fForwardResponse\x12;\n" +
-	"\aanswers\x18\x01 \x03(\v2!.quorum.v1.ForwardResponse.AnswerR\aanswers\x12\x1a\n" +
-	"\bstopping\x18\x02 \x01(\bR\bstopping\x1a|\n" +
+	"\aanswers\x18\x01 \x03(\v2!.quorum.v1.ForwardResponse.AnswerR\aanswers\x1a|\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\x05R\x04code\x12\x18\n" +
