@@ -3,8 +3,8 @@
 // message, and none waits for an answer or a timer.
 //
 // A stream takes calls until it has used its flow-control window, or is 100 ms old, and ends with
-// its last answer. So no call waits for a window, and no stream outlasts a change of address, a
-// GOAWAY or the stop of its receiver.
+// its last answer. So no call waits for a window, and a change of address, a GOAWAY or the stop of
+// the receiver needs no rule of its own.
 //
 // Guarantees:
 //   1. No call is sent twice, or after its deadline. It ends at its deadline, or when its stream
