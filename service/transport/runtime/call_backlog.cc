@@ -29,7 +29,7 @@ void CallBacklog::Add(ServerCall& call, const CallHandler& handler, bool is_urge
   const MonoTime now = clock_.Now();
   if (waiting_.empty()) {
     Begin(now);
-  } else if (IsSurplus(call.remaining(), now - waiting_.front().since, kArrivalWaitShare, now)) {
+  } else if (IsSurplusOnArrival(call.remaining(), now)) {
     return Refuse(call, now);
   }
   waiting_.push_back({&call, &handler, now});
@@ -39,7 +39,10 @@ void CallBacklog::Add(ServerCall& call, const CallHandler& handler, bool is_urge
 // A backlog that refusals keep short runs empty now and then, although the overload goes on.
 void CallBacklog::Begin(MonoTime now) {
   AskForTurn();
-  if (overload_timeout_.has_value() && now - refused_at_ < *overload_timeout_ / kWaitShare) return;
+  if (overload_timeout_.has_value() && now - taken_at_ < *overload_timeout_ / kArrivalWaitShare &&
+      now - refused_at_ < *overload_timeout_ / kWaitShare) {
+    return;
+  }
   began_ = now;
   late_majority_ = 0;
   overload_timeout_.reset();
@@ -75,6 +78,12 @@ bool CallBacklog::IsSurplus(Duration timeout, Duration wait, int share, MonoTime
          wait > std::max(*overload_timeout_, timeout) / share;
 }
 
+// A few hasty calls may be late in a queue that is short enough for all others.
+bool CallBacklog::IsSurplusOnArrival(Duration timeout, MonoTime now) const {
+  return IsSurplus(timeout, now - waiting_.front().since, kArrivalWaitShare, now) &&
+         timeout / 2 < *overload_timeout_;
+}
+
 void CallBacklog::Refuse(ServerCall& call, MonoTime now) {
   static const auto* const overloaded = new FrequentRefusal(
       ThrottleCause::kCallBacklog, "more calls arrive at this node than it can serve in time");
@@ -86,6 +95,7 @@ void CallBacklog::TakeOldest(bool is_full) {
   const Waiting oldest = waiting_.front();
   waiting_.pop_front();
   const MonoTime now = clock_.Now();
+  taken_at_ = now;
   const Duration waited = now - oldest.since;
   const Duration left = oldest.call->remaining();
   const Duration timeout = left == Duration::max() ? left : waited + left;

@@ -13,10 +13,11 @@
 //      So a burst that the node can serve in time loses no call, and one without a deadline is
 //      never refused.
 //   3. After that time, refusals begin when most calls have waited for three quarters of their
-//      timeout. A call without a deadline counts as timely. They end once the backlog is empty,
-//      and has refused nothing for an eighth of that timeout.
+//      timeout. A call without a deadline counts as timely. They end once the backlog has
+//      been empty for a 32nd of that timeout, or runs empty without a recent refusal.
 //   4. Meanwhile the surplus is refused on arrival, which costs less than half as much as after a
-//      wait, and the backlog stays short. A call with four times that timeout is still not refused.
+//      wait, and the backlog stays short. A call with twice that timeout or more is refused only
+//      after it has waited for an eighth of its own.
 //   5. A full backlog refuses nothing for being full, but starts its oldest call.
 //
 // Thread: one poller.
@@ -68,9 +69,10 @@ class CallBacklog {
   void AskForTurn();
   // Called when a call joins an empty backlog.
   void Begin(MonoTime now);
-  // These two apply guarantees 2 to 4. A call without a deadline has the longest timeout.
+  // These three apply guarantees 2 to 4. A call without a deadline has the longest timeout.
   void NoteWait(Duration timeout, Duration waited, MonoTime now);
   bool IsSurplus(Duration timeout, Duration wait, int share, MonoTime now) const;
+  bool IsSurplusOnArrival(Duration timeout, MonoTime now) const;
   void Refuse(ServerCall& call, MonoTime now);
   // Starts or ends the oldest call. If `is_full`, it cannot keep its place.
   void TakeOldest(bool is_full);
@@ -83,6 +85,7 @@ class CallBacklog {
   // Since when calls have waited, or been refused. A turn is asked for as long as any waits.
   MonoTime began_;
   MonoTime refused_at_;
+  MonoTime taken_at_;
   // By how many the recent calls that were close to their deadline outnumber the others.
   int late_majority_ = 0;
   // Present while the surplus is refused: the timeout of the calls that were late.

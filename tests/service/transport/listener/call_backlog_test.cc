@@ -189,6 +189,32 @@ TEST_F(BacklogTest, ABurstAfterAnOverloadLosesNoCall) {
   EXPECT_EQ(RefusalsFrom(first), 0u);
 }
 
+TEST_F(BacklogTest, HastyCallsInAShortSteadyQueueGetNoOtherRefused) {
+  CallBacklog backlog(*this, kAmple, [] {});
+  std::vector<const Call*> patient;
+  for (int turn = 0; turn < 1'000; ++turn, backlog.Turn()) {
+    for (int i = 0; turn == 500 && i < 100; ++i) Add(&backlog, milliseconds(50));
+    while (calls_.size() - FirstOpen() < 150) patient.push_back(&Add(&backlog, seconds(2)));
+  }
+  Drain(&backlog);
+  for (const Call* call : patient) ASSERT_TRUE(call->end->ok());
+}
+
+TEST_F(BacklogTest, BurstsWithPausesDoNotProlongAnOverload) {
+  CallBacklog backlog(*this, kAmple, [] {});
+  Overload(&backlog);
+  Drain(&backlog);
+  const size_t first = calls_.size();
+  for (int burst = 0; burst < 100; ++burst) {
+    now_ += milliseconds(65);
+    for (int i = 0; i < 150; ++i) Add(&backlog, seconds(2));
+    for (int turn = 0; turn < 3; ++turn) backlog.Turn();
+    Add(&backlog, seconds(2));
+    Drain(&backlog);
+  }
+  EXPECT_EQ(RefusalsFrom(first), 0u);
+}
+
 TEST_F(BacklogTest, TheStopsOfACpuLimitCauseNoRefusal) {
   CallBacklog backlog(*this, kAmple, [] {});
   for (int period = 0; period < 1'000; ++period) {
