@@ -67,6 +67,13 @@
       <version>4.4.0</version>
       <scope>test</scope>
     </dependency>
+    <!-- Only for the lint of that client, which uses the version of Kafka's server. -->
+    <dependency>
+      <groupId>com.fasterxml.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
+      <version>2.21.7</version>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <build>
