@@ -101,22 +101,24 @@ func TestAHintFollowsAMovedLeader(t *testing.T) {
 	})
 }
 
-// delayed starts a call every 10 ms for three seconds, and counts those that have had to wait.
-func delayed(call func() error) int {
-	var waits seen
+// delayed starts a call every 10 ms for three seconds, and returns the waits that were not 0.
+func delayed(call func() error) (waits []time.Duration) {
+	var mutex sync.Mutex
 	var callers sync.WaitGroup
 	for range 300 {
 		callers.Go(func() {
 			began := time.Now()
 			must(0, call())
-			if time.Since(began) > 0 {
-				waits.add("waited")
+			mutex.Lock()
+			defer mutex.Unlock()
+			if wait := time.Since(began); wait > 0 {
+				waits = append(waits, wait)
 			}
 		})
 		time.Sleep(10 * time.Millisecond)
 	}
 	callers.Wait()
-	return len(waits.take())
+	return waits
 }
 
 // The descriptions keep naming the failed node, as those of a cut-off node would.
@@ -126,7 +128,7 @@ func TestAFailedLeaderGetsOnlyItsShareOnceACallIsLate(t *testing.T) {
 		"cut off": func(n *fakeNode) { n.cut.Store(true) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			var without int
+			var without []time.Duration
 			clusterTest(t, func(t *testing.T, c *fakeCluster) {
 				stale := c.connect("node2:1").KVWith("t", &KVOptions{StaleOK: true})
 				fail(c.node(1))
@@ -135,9 +137,10 @@ func TestAFailedLeaderGetsOnlyItsShareOnceACallIsLate(t *testing.T) {
 			clusterTest(t, func(t *testing.T, c *fakeCluster) {
 				_, get := c.hinted()
 				fail(c.node(1))
+				with := delayed(get)
 				// 25 calls start before the first one is late.
-				if with := delayed(get); with == 0 || with > without+25 {
-					t.Errorf("%d calls have waited with a hint, and %d without", with, without)
+				if len(with) > len(without)+25 || slices.Max(with) > slices.Max(without)*11/10 {
+					t.Errorf("with a hint, the waits were %v, and without one %v", with, without)
 				}
 			})
 		})
