@@ -1,8 +1,9 @@
 """The reconciler of a control plane. The key TENANT/NAME of the topic `tenants` is an object, such
-as {"spec":"small"}. The reconciler writes the spec into the file DIRECTORY/TENANT.NAME, and reports
-it as the object's status. Any number of copies share the tenants.
+as {"spec":"small"}. The reconciler writes the spec into the file DIRECTORY/TENANT.NAME and into the
+child TENANT/NAME/machine, and reports it as the object's status. Any number of copies share the
+tenants.
 
-usage: control_plane.py HOST:PORT,... MEMBER DIRECTORY
+usage: control_plane.py HOST:PORT,... MEMBER DIRECTORY [TLS_DIRECTORY]
 """
 
 import asyncio
@@ -17,9 +18,9 @@ from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 from pathlib import Path
 
-from quorum_client import ConflictError, aio
+from quorum_client import Condition, ConflictError, Put, aio
 
-OBJECT = re.compile(rb"[a-z0-9-]+/[a-z0-9-]+")
+OBJECT_OR_CHILD = re.compile(rb"([a-z0-9-]+/[a-z0-9-]+)(/machine)?")
 # A shard reconciles so many objects at a time.
 WORKERS = 16
 # The workers of all shards share these. Python's default may be as low as five.
@@ -45,6 +46,20 @@ def to_json(value: object) -> str:
     return str(value) if isinstance(value, Decimal) else json.dumps(value)
 
 
+async def update_child(shard: aio.Shard, key: str, old: bytes, spec: str) -> None:
+    """Gives the child the spec of its parent. Another controller writes its other fields."""
+    old_child = shard.table.get(child := f"{key}/machine")
+    fields = {} if old_child is None else json.loads(old_child, parse_float=Decimal)
+    if not isinstance(fields, dict):
+        raise ValueError("the child is no JSON object")
+    if fields.get("spec") != spec:
+        await shard.txn(
+            # None means that the key is absent.
+            conditions=[Condition(key, if_value=old), Condition(child, if_value=old_child)],
+            puts=[Put(child, to_json(fields | {"spec": spec}))],
+        )
+
+
 async def reconcile(directory: Path, shard: aio.Shard, key: str) -> None:
     """Makes the file match the object. It is safe to repeat this at any time."""
     if (old := shard.table.get(key)) is None or not shard.active:
@@ -55,10 +70,12 @@ async def reconcile(directory: Path, shard: aio.Shard, key: str) -> None:
     file = directory / key.replace("/", ".")
     if fields.get("deleting") is True:
         await in_thread(lambda: file.unlink(missing_ok=True))
-        await shard.compare_and_set(key, old, None)  # the key outlives the file
+        # The keys outlive the file.
+        await shard.txn(conditions=[Condition(key, if_value=old)], deletes=[f"{key}/machine", key])
         print(f"{key}: deleted", flush=True)
         return
     await in_thread(lambda: file.write_bytes(spec.encode()))
+    await update_child(shard, key, old, spec)
     if fields.get("status") != spec:
         new = to_json(fields | {"status": spec})
         await shard.compare_and_set(key, old, new)  # unlike put, it erases no write of the API
@@ -104,7 +121,7 @@ async def work(directory: Path, shard: aio.Shard, queue: WorkQueue) -> None:
         try:
             await reconcile(directory, shard, key)
         except ConflictError:
-            pass  # the API has changed the object, which queues its key again
+            pass  # the other writer's change queues the key again
         except Exception as error:
             if not shard.active:  # as after fencing or an unknown outcome
                 raise
@@ -121,12 +138,12 @@ async def control(directory: Path, shard: aio.Shard) -> None:
         for _ in range(WORKERS):
             tasks.create_task(work(directory, shard, queue))
         async for keys in shard.changes():  # first all keys, then the changed ones
-            for key in filter(OBJECT.fullmatch, keys):
-                queue.add(key.decode())
+            for match in filter(None, map(OBJECT_OR_CHILD.fullmatch, keys)):
+                queue.add(match[1].decode())
 
 
-async def main(nodes: str, member: str, directory: str) -> None:
-    async with aio.connect(nodes) as client:
+async def main(nodes: str, member: str, directory: str, tls_dir: str | None = None) -> None:
+    async with aio.connect(nodes, tls_dir=tls_dir) as client:
         function = functools.partial(control, Path(directory))
         lead = client.lead("tenants", function, member=member, restart_on_error=True)
         leading = asyncio.create_task(lead)
@@ -136,6 +153,6 @@ async def main(nodes: str, member: str, directory: str) -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 4:
-        sys.exit("usage: control_plane.py HOST:PORT,... MEMBER DIRECTORY")
+    if len(sys.argv) not in (4, 5):
+        sys.exit("usage: control_plane.py HOST:PORT,... MEMBER DIRECTORY [TLS_DIRECTORY]")
     asyncio.run(main(*sys.argv[1:]))

@@ -24,23 +24,25 @@ from operations_document import Block, Shell
 PYTHON = os.path.abspath(sys.argv[3])
 PAGE = Path(ROOT, "docs/control-plane.md").read_text()
 FENCED = re.compile(r"(?s)```(\w+)\n(.*?)```")
-BLOCKS = list(operations_document._blocks(FENCED.sub("", PAGE)))
+*BLOCKS, ETCD_COPY, ETCD_REPLAY = operations_document._blocks(FENCED.sub("", PAGE))
 TRAIL = ['{"spec":"small"}', '{"spec":"small","status":"small"}',
          '{"spec":"large","status":"small"}', '{"spec":"large","status":"large"}',
+         '{"spec":"bad","status":"large"}', '{"spec":"bad","status":"bad"}',
+         '{"spec":"large","status":"large"}',
          '{"spec":"large","status":"large","deleting":true}', "deleted"]
 
 
 def download() -> None:
     """The page downloads these on first use, but the test has no network."""
     subprocess.run(["bash", "-ec", """
-        ./dev toolchain grpcurl bazel cxx python
+        ./dev toolchain grpcurl bazel cxx python kubernetes
         go="$(./dev toolchain go)/bin/go"
         "$go" list -C client/examples/go -buildvcs=false -deps ./controlplane
     """], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
 
 
 class ControlPlaneTest(unittest.TestCase):
-    def start_cluster(self) -> None:
+    def start_shell(self) -> None:
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.clone = folder / "clone"
         first_hour_test.make_clone(self.clone)
@@ -52,7 +54,6 @@ class ControlPlaneTest(unittest.TestCase):
             modules=$("$(./dev toolchain go)/bin/go" env GOMODCACHE)
             export GOPROXY=file://$modules/cache/download GOSUMDB=off no_proxy=127.0.0.1
             export TMPDIR={folder}
-            ./dev up --detach
         """)
         # The next case needs the ports, even if this one has ended the shell.
         self.addCleanup(subprocess.run, ["env", "-u", "QUORUM_CLUSTER_DIR", "./dev", "down"],
@@ -64,19 +65,25 @@ class ControlPlaneTest(unittest.TestCase):
     def check_page(self, blocks: list[Block]) -> None:
         printed = "".join(map(self.shell.run, blocks))
         self.assertEqual(re.findall(r"(?m)^acme/db1 (.*)", printed), TRAIL)
-        self.bash("wait $second")
+        self.assertEqual(re.findall(r"(?m)^acme/db1/machine (.*)", printed)[:4], [
+            '{"spec":"small"}', '{"spec":"large"}', '{"spec":"large","status":"up"}',
+            '{"spec":"bad","status":"up"}'])
+        self.assertEqual(self.bash("wait $second; ./dev ctl list tenants -o json"), "")
+        self.bash("$agent get tenants acme/db1 || echo exit $?", "exit 7")
         self.assertEqual(os.listdir(self.clone / ".quorum/world"), [])
 
     def check_reconciler(self) -> None:
         self.bash("""
             put() { ./dev ctl put tenants acme/$1 "{\\"spec\\":\\"$2\\"}"; }
             hear() { until grep "$1" reconciled; do sleep 0.1; done; }
-            $reconciler 127.0.0.1:7101 third .quorum/world &>reconciled & third=$!
+            $reconciler 127.0.0.1:7101 third .quorum/world .quorum/pki/reconciler &>reconciled &
+            third=$!
         """)
         self.check_that_a_failing_object_starves_no_other()
         self.check_that_a_refused_status_ends_no_shard()
         self.check_that_the_fields_of_others_stay()
         self.check_that_a_slow_object_has_one_worker_and_delays_no_other()
+        self.check_that_a_changed_child_queues_its_parent()
         self.check_that_fencing_ends_the_shard()
         self.bash("kill $third && wait $third")
 
@@ -128,6 +135,16 @@ class ControlPlaneTest(unittest.TestCase):
         self.bash("hear 'acme/slow: ready with new'")
         self.assertEqual(file.read_text(), "new")
 
+    def check_that_a_changed_child_queues_its_parent(self) -> None:
+        self.bash("""
+            put machine 'a<b'
+            hear 'acme/machine: ready'
+            ./dev ctl put tenants acme/machine/machine null
+            hear 'acme/machine: failed.*child'
+            ./dev ctl put tenants acme/machine/machine '{"id":9007199254740993}'
+            until ./dev ctl get tenants acme/machine/machine | grep spec; do sleep 0.1; done
+        """, '{"id":9007199254740993,"spec":"a')
+
     def check_that_fencing_ends_the_shard(self) -> None:
         printed = self.bash("""
             call LogService/Get <<<'{"topic":"tenants","partitionCount":4,"key":"acme/good"}' |
@@ -148,13 +165,13 @@ class ControlPlaneTest(unittest.TestCase):
                          ["bolt/bytes CgL//g==", "bolt/empty "])
 
     def test_with_go(self) -> None:
-        self.start_cluster()
+        self.start_shell()
         self.check_page(BLOCKS)
         self.check_reconciler()
         self.check_that_only_a_deletion_is_shown_as_one()
 
     def test_with_python(self) -> None:
-        self.start_cluster()
+        self.start_shell()
         shutil.copytree(Path(ROOT, "client/examples/python"), self.clone / "client/examples/python",
                         ignore=shutil.ignore_patterns("venv"))
         python = self.clone / "venv/bin/python"
@@ -164,6 +181,34 @@ class ControlPlaneTest(unittest.TestCase):
         choice = Block(dict(FENCED.findall(PAGE))["sh"], [])
         self.check_page([choice if "reconciler=" in block.commands else block for block in BLOCKS])
         self.check_reconciler()
+
+    def test_leaving_etcd(self) -> None:
+        self.start_shell()
+        for block in BLOCKS[:2]:
+            self.shell.run(block)
+        self.bash(r"""
+            PATH=$PATH:$(./dev toolchain kubernetes)/bin
+            etcd --data-dir=etcd &>etcd.log &
+            until etcdctl put /other 1; do sleep 0.1; done
+            for tenant in a b c d e f; do etcdctl put /app/$tenant/db old; done
+            printf '\377' | etcdctl put /app/a/bytes
+            lease=$(etcdctl lease grant 3600 | cut -d' ' -f2)
+            etcdctl put /app/a/lock held --lease=$lease
+        """)
+        self.shell.run(ETCD_COPY)
+        self.bash("""
+            etcdctl put /app/b/db new
+            etcdctl del /app/c/db
+            etcdctl put /app/d/db ''
+            etcdctl put /app/g/db new
+            etcdctl put /app/b/lock held --lease=$lease
+        """)
+        self.shell.run(ETCD_REPLAY)
+        rows = list(map(json.loads, self.bash("./dev ctl list tenants -o json-text").splitlines()))
+        self.assertEqual({row["keyText"]: row.get("valueText", row.get("value")) for row in rows}, {
+            "a/bytes": "/w==", "a/db": "old", "b/db": "new", "d/db": "", "e/db": "old",
+            "f/db": "old", "g/db": "new", "moved": "yes"})
+        self.assertGreater(len({row["partition"] for row in rows}), 1)
 
     def test_the_quotes_are_parts_of_the_programs(self) -> None:
         def stripped(text: str) -> str:
