@@ -284,6 +284,9 @@ class ShardCore:
                 self.lose("a txn was fenced", warn=True)
                 raise self._fenced() from None
             await self._await_table(number_of(error, "log_end"))
+            if self.lost.is_set():
+                # A conflict would send the function back to the same old rows.
+                raise self._fenced() from None
             raise
         except QuorumError as error:
             if not isinstance(error, RefusedError) or error.reason == "TOPIC_REPLACED":

@@ -123,6 +123,20 @@ class OutcomeTest(WithShard):
         self.assertIsInstance(updating.exception(WAIT), ConflictError)
         self.assertEqual((len(self.node.write_requests), self.shard.active), (2, True))
 
+    def test_a_loss_before_the_table_shows_a_conflict_is_no_conflict(self) -> None:
+        self.begin(table=True)
+        updating = self.update(false(condition="0", log_end="3"))
+        self.assertRaises(TimeoutError, updating.result, 0.3)
+        self.talk.say(lost=held((0, 9)))
+        self.assertNotIsInstance(updating.exception(WAIT), (ConflictError, type(None)))
+
+    @mock.patch("quorum_client._shard._TABLE_LAG_SECONDS", 0.05)
+    def test_a_table_that_never_shows_a_conflict_ends_the_shard(self) -> None:
+        self.begin(table=True)
+        with self.assertLogs("quorum_client", "WARNING"):
+            error = self.update(false(condition="0", log_end="3")).exception(WAIT)
+        self.assertEqual((type(error), self.shard.active), (FencedError, False))
+
     def check_end(self, kind: type, *steps: Any) -> None:
         self.begin()
         with self.assertLogs("quorum_client", "WARNING") as logs:
