@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// A client's further writes to the topic wait, because partitions must remember each id.
+	// Further writes of a client's KVs to the topic wait, because partitions must remember each id.
+	// Each shard has so many slots of its own.
 	stampSlotsMax = 64
 	// After one vain wait for a stamp, leases and lock releases do not wait for so long. Otherwise
 	// the waits of a loop that renews several keys would add up to their TTL.
@@ -63,10 +64,13 @@ func firstKey(txn *pb.TxnRequest) []byte {
 	return nil
 }
 
+// busySlots has a value for each outstanding write.
+type busySlots chan struct{}
+
 // stampSlots has a client's producer ids for one topic. Each has one write outstanding.
 type stampSlots struct {
-	// Has a value for each outstanding write.
-	busy chan struct{}
+	// The slots of the client's KVs.
+	busy busySlots
 	// Nil until the topic has been described.
 	topic atomic.Pointer[keyTopic]
 	// When a lease last waited in vain, or nil.
@@ -102,7 +106,6 @@ func (s *stampSlots) release(used *pb.ProducerStamp) {
 	if used != nil && used.GetProducerEpoch() < math.MaxInt32-1 {
 		s.free = append(s.free, identity{used.GetProducerId(), used.GetProducerEpoch() + 1, false})
 	}
-	<-s.busy
 }
 
 // write follows a replaced topic, unless it is given a topic id.
@@ -191,14 +194,14 @@ func (s *stampSlots) leaseWait(ctx context.Context, ttl time.Duration) time.Dura
 }
 
 // enter occupies a slot. It takes a free one even if the wait is 0.
-func (s *stampSlots) enter(ctx context.Context, wait time.Duration) *Error {
+func (s busySlots) enter(ctx context.Context, wait time.Duration) *Error {
 	select {
-	case s.busy <- struct{}{}:
+	case s <- struct{}{}:
 		return nil
 	default:
 	}
 	select {
-	case s.busy <- struct{}{}:
+	case s <- struct{}{}:
 		return nil
 	case <-time.After(wait):
 		return &Error{Code: codes.DeadlineExceeded, outcome: ErrRefused,
@@ -211,7 +214,7 @@ func (s *stampSlots) enter(ctx context.Context, wait time.Duration) *Error {
 // commit takes the TTL of the lease that depends on the write, or 0.
 func (w *keyWrite) commit(ctx context.Context, ttl time.Duration) (*pb.TxnResponse, *Error) {
 	slots, _ := w.client.stampSlots.LoadOrStore(
-		w.request.Txn.Topic, &stampSlots{busy: make(chan struct{}, stampSlotsMax)})
+		w.request.Txn.Topic, &stampSlots{busy: make(busySlots, stampSlotsMax)})
 	w.slots, w.timeout = slots.(*stampSlots), keyAttemptTimeout
 	if at := w.slots.unservedAt.Load(); at != nil && time.Since(*at) < unservedTime {
 		w.unstampable = true
@@ -231,11 +234,16 @@ func (w *keyWrite) commit(ctx context.Context, ttl time.Duration) (*pb.TxnRespon
 			w.slots.shortageAt.Store(new(time.Now()))
 		}
 	}()
-	if failure := w.slots.enter(ctx, wait); failure != nil {
+	busy := w.slots.busy
+	if w.shard != nil {
+		// A partition without a leader holds its writes without a limit, and must not stall others.
+		busy = w.shard.busy
+	}
+	if failure := busy.enter(ctx, wait); failure != nil {
 		w.unstampable = true
 		return nil, failure
 	}
-	defer func() { w.slots.release(w.request.Producer) }()
+	defer func() { w.slots.release(w.request.Producer); <-busy }()
 	return retryLoop(ctx, w.client, w.attempt)
 }
 

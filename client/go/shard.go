@@ -25,6 +25,8 @@ type Shard struct {
 	token  Token
 	// The grant's producer.
 	owner *pb.TxnRequest_Owner
+	// The slots of its Txns.
+	busy  busySlots
 	lease *atomic.Pointer[time.Time]
 	life  context.Context
 	end   context.CancelCauseFunc

@@ -20,8 +20,8 @@ import (
 //
 // Like Append, it returns when the table shows the writes, and a revoke does not interrupt it.
 // After [ErrConflict], nothing was written, and the table shows what made the condition false: read
-// it, and decide again. [ErrFenced] and [ErrUnknown] end the shard. Another refusal does so only
-// with [ProducerOptions.StopAtFailure].
+// it, and decide again. [ErrFenced], [ErrTopicReplaced] and [ErrUnknown] end the shard. Another
+// refusal does so only with [ProducerOptions.StopAtFailure].
 func (s *Shard) Txn(ctx context.Context, txn Txn) ([]KeyEntry, error) {
 	entries, failure := s.writeKeys(ctx, txn)
 	if failure != nil {
@@ -128,6 +128,8 @@ func (s *Shard) settleTxn(ctx context.Context, failure *Error, txn Txn) *Error {
 	case failure.Is(errConditionFailed):
 		failure = &Error{Code: codes.FailedPrecondition, Reason: "PRODUCER_FENCED", outcome: ErrRefused,
 			Message: "the partition has a new owner", action: failure.action}
+	case failure.Is(ErrTopicReplaced):
+		// The grant belongs to the old topic, so no later write could commit.
 	case !w.buffer.options.StopAtFailure || ctx.Err() != nil:
 		return failure
 	}

@@ -142,6 +142,7 @@ func TestWhichFailuresOfATxnEndTheShard(t *testing.T) {
 		"unknown, no Commit":  {[]any{unserved, connectionLost}, ErrUnknown, false, true},
 		"refused":             {[]any{oversized}, ErrRefused, false, false},
 		"refused, and stop":   {[]any{oversized}, ErrRefused, true, true},
+		"replaced topic":      {[]any{topicRestored}, ErrTopicReplaced, false, true},
 		"failover":            {[]any{connectionLost, throttled, setAt("11")}, nil, true, false},
 		"a new key of tokens": {[]any{unknownKey, setAt("11")}, nil, true, false},
 	} {
@@ -227,5 +228,17 @@ func TestATxnWaitsForALeaderAsLongAsTheShardLives(t *testing.T) {
 		expectError(c.t, <-done, nil)
 		logs := strings.Join(c.logs.take(), "")
 		expectEqual(c.t, strings.Contains(logs, "LEADER_NOT_AVAILABLE"), true)
+	})
+}
+
+func TestTheTxnsOfAShardDelayNoOtherWrites(t *testing.T) {
+	compareTest(t, ProducerOptions{}, func(c *comparing) {
+		for range stampSlotsMax + 1 {
+			c.set()
+		}
+		expectEqual(c.t, len(c.keyCalls), stampSlotsMax)
+		go c.client.KV("t").Delete(c.t.Context(), "k", nil)
+		synctest.Wait()
+		expectEqual(c.t, len(c.keyCalls), stampSlotsMax+1)
 	})
 }
