@@ -135,7 +135,7 @@ func readKeys[Request, Answer any](
 ) (*Answer, *Error) {
 	limit := keyAttemptTimeout
 	return retryLoop(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
-		*timeout = durationpb.New(limit)
+		*timeout = durationpb.New(c.nodes.nodeTimeout(w.hint, limit))
 		answer, failure, again := invokeOnce(ctx, c, &w, limit+answerGrace, call, request)
 		limit = nextKeyTimeout(limit, failure)
 		return answer, failure, again

@@ -285,7 +285,7 @@ func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) 
 		return nil, failure.with(ErrRefused), false
 	}
 	txn := w.request.Txn
-	txn.Timeout = durationpb.New(w.timeout)
+	txn.Timeout = durationpb.New(w.client.nodes.nodeTimeout(w.route.hint, w.timeout))
 	topic := w.slots.topic.Load()
 	if topic == nil || topic.id != *txn.TopicId {
 		// A lock names its own topic id, for which no write is known.

@@ -17,6 +17,8 @@ const (
 	descriptionInterval = time.Second
 	// The wait after a failed description, and the time for which a node loses its hints.
 	hintPause = 10 * time.Second
+	// A leader that is cut off holds an attempt for all its time, while the others elect a successor.
+	hintedTimeout = 750 * time.Millisecond
 )
 
 // keyLeaders has the last description of a topic.
@@ -69,6 +71,16 @@ func (l *keyLeaders) describe(c *Client, topic string) {
 	for _, partition := range answer.Topic.Partitions {
 		l.byPartition[partition.GetPartition()] = partition.GetLeaderId()
 	}
+}
+
+// nodeTimeout returns the time that a node gets for the next attempt of a repeatable call.
+func (p *pool) nodeTimeout(hint int32, usual time.Duration) time.Duration {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	if p.findHinted(hint) != nil {
+		return min(usual, hintedTimeout)
+	}
+	return usual
 }
 
 // The callers of the next two hold the pool's mutex.

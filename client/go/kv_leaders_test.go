@@ -11,6 +11,8 @@ import (
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // DescribeTopic gives every topic 100 partitions. Node 3 leads that of the tenant "acme", and the
@@ -211,4 +213,33 @@ func TestAHintNeedsAConnectionToItsNode(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOnlyARepeatableAttemptLeavesACutOffLeaderEarly(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		_, get := c.hinted()
+		c.node(1).cut.Store(true)
+		began := time.Now()
+		must(0, get())
+		expectEqual(t, time.Since(began) < time.Second, true)
+	})
+	synctest.Test(t, func(t *testing.T) {
+		kv, calls := keyPuppet(t)
+		kv.client.keyLeaders.Store("t",
+			&keyLeaders{placed: partitioner{partitions: 1}, byPartition: map[uint32]int32{0: 1}})
+		go kv.Get(t.Context(), "k")
+		(<-calls).answer("")
+		// A scripted node has no id.
+		kv.client.nodes.mutex.Lock()
+		kv.client.nodes.links[0].node = 1
+		kv.client.nodes.mutex.Unlock()
+		done := inBackground(func() error { return kv.Delete(t.Context(), "k", nil) })
+		call := <-calls
+		expectEqual(t, call.request.(*pb.CommitRequest).Txn.Timeout.AsDuration(), 750*time.Millisecond)
+		call.answer(status.Error(codes.Unimplemented, ""))
+		call = <-calls
+		expectEqual(t, call.request.(*pb.TxnRequest).Timeout.AsDuration(), defaultTimeout/2)
+		call.answer(txnDone)
+		expectError(t, <-done, nil)
+	})
 }

@@ -142,6 +142,14 @@ TEST_F(KeyLeadersTest, CutOffLeader_LosesItsHints) {
   EXPECT_LE(nodes_[1].get_key.requests().size(), before + 1);
 }
 
+TEST_F(KeyLeadersTest, OnlyAHintedAttempt_HasAShortTimeout) {
+  ASSERT_TRUE(GetsReach("2"));
+  ASSERT_TRUE(Reaches("2", [this] { return Put(); }));
+  EXPECT_GT(nodes_[0].get_key.requests().front().timeout().seconds(), 0);
+  EXPECT_EQ(nodes_[1].get_key.requests().back().timeout().seconds(), 0);
+  EXPECT_EQ(nodes_[1].commit.requests().back().txn().timeout().seconds(), 0);
+}
+
 TEST_F(KeyLeadersTest, LateLeader_LosesItsHints) {
   ASSERT_TRUE(GetsReach("2"));
   // The answer waits for the probe, which the client sends when the answer is late.

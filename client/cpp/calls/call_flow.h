@@ -38,6 +38,8 @@ namespace quorum::client {
 inline constexpr size_t kTransferBytesMin = 64 << 10;
 // A transfer waits so long for its next message. 4 MiB take about half of that at 0.5 Mbit/s.
 inline constexpr Duration kTransferPatience = std::chrono::seconds(120);
+// A leader that is cut off holds an attempt for all its time, while the others elect a successor.
+inline constexpr Duration kHintedTimeMax = std::chrono::milliseconds(750);
 
 struct CallSettings {
   CallKind kind = CallKind::kRead;
@@ -58,7 +60,8 @@ struct CallSettings {
   bool repeats_only_refusals = false;
   // No attempt follows an error for which this returns true. May be empty.
   std::function<bool(const Error&)> is_final = nullptr;
-  // The first attempt goes to the leader of this key, if KeyLeaders has a hint of it.
+  // The first attempt goes to the leader of this key, if KeyLeaders has a hint of it. Only for a
+  // call that may be repeated.
   std::optional<CalledKey> key = {};
   // Once this is true, the call does not start, and ClientCore::CancelAbandoned ends it. May be
   // null.
@@ -124,6 +127,7 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
 
   // True from Cancel on.
   bool cancelled() const { return cancelled_; }
+  bool hinted() const { return hinted_; }
 
   ClientCore& core() { return core_; }
   const CallSettings& settings() const { return settings_; }

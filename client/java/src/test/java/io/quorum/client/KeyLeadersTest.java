@@ -113,6 +113,28 @@ class KeyLeadersTest {
   }
 
   @Test
+  void leaderMayHoldOnlyAnUnrepeatableAttemptForLong() throws Exception {
+    connect();
+    Held held = holdAtLeader();
+    held.attempt.reply(ABSENT);
+    assertEquals(0, held.attempt.request().getTimeout().getSeconds());
+    awaitCallAt(
+        LEADER,
+        () -> {
+          var put = start(() -> kv.put(KEY, "v"));
+          var commit = keys.commits.take();
+          commit.fail(Status.UNIMPLEMENTED);
+          var txn = keys.txns.take();
+          txn.reply(written(5));
+          put.get();
+          long commitSeconds = commit.request().getTxn().getTimeout().getSeconds();
+          assertEquals(commit.node() == LEADER, commitSeconds == 0);
+          assertNotEquals(0, txn.request().getTimeout().getSeconds());
+          return commit.node() == txn.node() ? txn.node() : 0;
+        });
+  }
+
+  @Test
   void lateLeaderLosesLaterCallsButKeepsItsAttempt() throws Exception {
     connect();
     Held held = holdAtLeader();

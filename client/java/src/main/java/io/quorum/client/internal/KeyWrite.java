@@ -76,6 +76,11 @@ abstract class KeyWrite<Q, R> extends UnaryCall<Q, R> {
     }
 
     @Override
+    boolean isRepeatable() {
+      return idempotent;
+    }
+
+    @Override
     boolean mayRetry(Failure failure) {
       return idempotent || !isInDoubt();
     }

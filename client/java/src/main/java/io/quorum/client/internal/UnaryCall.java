@@ -7,6 +7,9 @@ import org.jspecify.annotations.Nullable;
 
 /** A call with all its attempts. A subclass builds and reads messages. */
 abstract class UnaryCall<Q, R> {
+  // A leader that is cut off holds an attempt for all its time, while the others elect a successor.
+  private static final long HINTED_MS = 750;
+
   private final Cluster cluster;
   private final MethodDescriptor<Q, R> method;
   private final Retry retry;
@@ -46,6 +49,11 @@ abstract class UnaryCall<Q, R> {
   /** Whether the call changes the cluster, so that its outcome can be unknown. */
   boolean isChange() {
     return false;
+  }
+
+  /** Whether another attempt may follow one whose outcome is unknown. */
+  boolean isRepeatable() {
+    return true;
   }
 
   /** Whether an earlier attempt may have taken effect. */
@@ -185,7 +193,8 @@ abstract class UnaryCall<Q, R> {
             onAnswer.accept(answer);
           }
         };
-    Q request = request(cluster.id(), Time.nodeTimeout(limitMs));
+    long nodeMs = hintedNode != 0 && isRepeatable() ? Math.min(limitMs, HINTED_MS) : limitMs;
+    Q request = request(cluster.id(), Time.nodeTimeout(nodeMs));
     attempt = Call.unary(connection, method, request, limitMs, onAnswered, onFailed);
     attempt.watchdog.whenLate(this::doubtHint);
     attempt.expect(dueMs(), limitMs);
