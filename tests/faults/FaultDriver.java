@@ -235,32 +235,9 @@ final class FaultDriver {
     }
   }
 
-  private static void update(Shard shard, String key, Optional<ByteString> old, String value) {
-    try {
-      shard.compareAndSet(key, old, value);
-    } catch (ConflictException e) {
-      say("conflict", key);
-    }
-  }
-
-  private static void reconcile(Shard shard) {
-    long token = shard.token().offset();
-    for (var row : shard.table().state().rows().entrySet()) {
-      String key = row.getKey().toStringUtf8();
-      String[] words = row.getValue().toStringUtf8().split(" ", -1);
-      if (key.endsWith("/db") && !words[0].equals(words[1])) {
-        String own = key + "/" + token;
-        Optional<ByteString> visits = shard.table().get(own);
-        int next = Integer.parseInt(visits.map(ByteString::toStringUtf8).orElse("0")) + 1;
-        update(shard, own, visits, Integer.toString(next));
-        update(shard, key, Optional.of(row.getValue()), words[0] + " " + words[0] + " " + token);
-      }
-    }
-  }
-
   private void step(Shard shard) {
     if (has("reconcile")) {
-      reconcile(shard);
+      ReconcileOption.step(shard);
       return;
     }
     if (shard.table().get("poison").isPresent()) {

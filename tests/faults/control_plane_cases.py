@@ -1,7 +1,9 @@
 """A sharded control plane: an API on KeyService, owners that compare and set, and an audit group.
 
-Each tenant has the object `TENANT/db`, with the value `SPEC STATUS WRITER`. The API adds 1 to the
-spec, and an owner copies the spec into the status. `WRITER` is `api`, or the owner's fencing token.
+Each tenant has the object `TENANT/db` and its child `TENANT/vm`, both with the value
+`SPEC STATUS WRITER`. The API adds 1 to the object's spec. In one Txn, an owner copies that spec
+into the object's status and the child's spec. The tenant's agent adds 1 to the child's status.
+`WRITER` is `api`, `agent`, or the owner's fencing token.
 """
 
 import contextlib
@@ -12,55 +14,52 @@ import threading
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
 
 import grpc
 from consumers import COMPACT, Consumers
 from drivers import Driver
 from group import Entry, Group
-from key_stubs import OUTAGES, KeyStubs, info_of
+from key_stubs import KeyStubs
 from local_cluster import WAIT_SECONDS
+from plane_tenants import TABLE_BYTES, TENANT_BYTES, Agents, Caller, Greedy
 from scene import Scene, case
+from secure_cluster import ANONYMOUS
 
 PARTITIONS = int(os.environ.get("QUORUM_PLANE_PARTITIONS", "5"))
 TENANTS = int(os.environ.get("QUORUM_PLANE_TENANTS", "15"))
 TIMEOUT = {"lead.timeout.ms": "10000"}
-KEYS = COMPACT | TIMEOUT | {"key.partitioner": "prefix", "history.ms": "86400000"}
-# Shorter than a failover, so that each fault leaves writes in doubt.
-ATTEMPT_SECONDS = 2
+KEYS = COMPACT | TIMEOUT | {"key.partitioner": "prefix", "history.ms": "86400000",
+                            "tenant.bytes": str(TENANT_BYTES)}
+GREEDY = "greedy"
 API_THREADS = 2
 
 
-class _Api:
+class _Api(Caller):
     """Writes on bare stubs, and never repeats a call."""
 
-    def __init__(self, keys: Group, stubs: KeyStubs) -> None:
-        self._keys, self._stubs = keys, stubs
+    def __init__(self, keys: Group, stubs: KeyStubs, anonymous: KeyStubs) -> None:
+        super().__init__(keys, stubs)
         # Both by partition.
         self.tenants: dict[int, list[str]] = defaultdict(list)
         self.acked: dict[int, list[Entry]] = {one: [] for one in range(PARTITIONS)}
+        self.greedy_partition = self._create(GREEDY)
         for number in itertools.count():
-            if number >= TENANTS and len(self.tenants) == PARTITIONS:
+            if (number >= TENANTS and len(self.tenants) == PARTITIONS
+                    and len(self.tenants[self.greedy_partition]) >= 2):
                 break
-            entry = self.persist("Put", key=f"t{number}/db", value="0 0 api").entry
-            self.tenants[entry.partition].append(f"t{number}")
+            self.tenants[self._create(f"t{number}")].append(f"t{number}")
+        self.agents = Agents(keys, anonymous, itertools.chain([GREEDY], *self.tenants.values()))
+        self.greedy = Greedy(GREEDY, self.agents.of(GREEDY))
+        self._last_updated = self.tenants[0][0]
 
-    def persist(self, method: str, node: int | None = None, **fields: Any) -> Any:
-        return self._keys.wait(f"{method} succeeds", lambda: self._attempt(method, node, **fields))
-
-    def _attempt(self, method: str, node: int | None = None, **fields: Any) -> Any:
-        node = node or random.choice(self._keys.cluster.healthy())
-        try:
-            return self._stubs.call(node, method, ATTEMPT_SECONDS, **fields)
-        except grpc.RpcError as error:
-            if error.code() not in OUTAGES and info_of(error).reason != "CONDITION_FAILED":
-                raise
-            return None
+    def _create(self, tenant: str) -> int:
+        puts = [{"key": f"{tenant}/{name}", "value": "0 0 api"} for name in ("db", "vm")]
+        return self.persist("Txn", puts=puts).entries[0].partition
 
     def update(self, tenant: str) -> Entry | None:
         """One Txn changes the spec, and sets or deletes a second key of the tenant."""
         key, note = f"{tenant}/db", {"key": f"{tenant}/note"}
-        if (answer := self._attempt("Get", key=key)) is None:
+        if (answer := self.attempt("Get", key=key)) is None:
             return None
         spec, status, _ = answer.entry.value.split()
         value = f"{int(spec) + 1} {status} api"
@@ -68,7 +67,7 @@ class _Api:
                                    {"if_value": answer.entry.value}])
         deletes = [note] * (int(spec) % 2)
         puts = [{"key": key, "value": value}] + [note | {"value": spec}] * (not deletes)
-        answer = self._attempt("Txn", conditions=[{"key": key, **condition}], puts=puts,
+        answer = self.attempt("Txn", conditions=[{"key": key, **condition}], puts=puts,
                                deletes=deletes)
         if answer is None:
             return None
@@ -76,22 +75,32 @@ class _Api:
         self.acked[answer.entries[0].partition].append(written)
         return written
 
+    def _write_bursts(self, stop: threading.Event) -> None:
+        for partition in itertools.cycle(random.sample(range(PARTITIONS), PARTITIONS)):
+            if stop.wait(0.05):
+                return
+            # The later writes of a burst arrive while the owner works on the first.
+            tenant = self._last_updated = random.choice(self.tenants[partition])
+            for _ in range(4):
+                if self.update(tenant) is None:
+                    break
+
+    def _report(self, stop: threading.Event) -> None:
+        """An agent writes the child on which an owner works."""
+        while not stop.wait(0.01):
+            self.agents.report(self._last_updated)
+
+    def _grab(self, stop: threading.Event) -> None:
+        while not stop.wait(0.5):
+            self.greedy.grab()
+            self.agents.report(random.choice(self.tenants[self.greedy_partition]))
+
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
         stop = threading.Event()
-
-        def run() -> None:
-            for partition in itertools.cycle(random.sample(range(PARTITIONS), PARTITIONS)):
-                if stop.wait(0.05):
-                    return
-                # The later writes of a burst arrive while the owner works on the first.
-                tenant = random.choice(self.tenants[partition])
-                for _ in range(4):
-                    if self.update(tenant) is None:
-                        break
-
-        with ThreadPoolExecutor(API_THREADS) as pool:
-            runs = [pool.submit(run) for _ in range(API_THREADS)]
+        jobs = [*[self._write_bursts] * API_THREADS, self._report, self._grab]
+        with ThreadPoolExecutor(len(jobs)) as pool:
+            runs = [pool.submit(job, stop) for job in jobs]
             try:
                 yield
             finally:
@@ -103,26 +112,34 @@ class _Api:
         """Waits until each partition has a new write of the API, and then one of an owner."""
         before = {partition: len(acked) for partition, acked in self.acked.items()}
         for partition, count in before.items():
-            written = self._keys.wait("the API writes", lambda: self.acked[partition][count:])[0]
-            self._keys.wait(f"an owner reconciles partition {partition}", lambda: any(
+            written = self.keys.wait("the API writes", lambda: self.acked[partition][count:])[0]
+            self.keys.wait(f"an owner reconciles partition {partition}", lambda: any(
                 one.offset > written.offset and one.key.endswith(b"/db")
-                and not one.value.endswith(b"api") for one in self._keys.log(partition)))
+                and not one.value.endswith(b"api") for one in self.keys.log(partition)))
+
+
+def _may_follow(name: str, writer: str, old: tuple[int, int], parent_spec: int) -> tuple[int, int]:
+    """The only spec and status that this writer may give to the object or its child."""
+    spec, status = old
+    if name == "db":
+        return (spec + 1, status) if writer == "api" else (spec, spec)
+    return (spec, status + 1) if writer == "agent" else (parent_spec, status)
 
 
 def _check_log(keys: Group, api: _Api, partition: int) -> None:
     log = keys.log(partition)
-    missing = set(api.acked[partition]) - set(log)
+    missing = {*api.acked[partition], *api.agents.acked[partition]} - set(log)
     assert not missing, f"wrong log: partition {partition} lacks {missing}"
     tokens = [grant.token for grant in keys.grants(partition)]
     assert len(tokens) == len(set(tokens)), f"two members have got one token: {tokens}"
-    objects: dict[str, tuple[int, int]] = {}
+    objects: dict[tuple[str, str], tuple[int, int]] = defaultdict(lambda: (0, 0))
     visits: Counter[bytes] = Counter()
     for entry in log:
         tenant, name, *suffix = entry.key.decode().split("/")
-        where = f"wrong log: partition {partition} has {entry} after {objects.get(tenant)}"
+        where = f"wrong log: partition {partition} has {entry} after {objects.get((tenant, name))}"
         # The audit group keeps only the order within a partition.
-        assert tenant in api.tenants[partition], f"{where}, of another partition's tenant"
-        if name == "note":
+        assert tenant in [GREEDY, *api.tenants[partition]], f"{where}, of another partition"
+        if name in ("note", "junk"):
             continue
         if suffix:
             writer = suffix[0]
@@ -130,19 +147,34 @@ def _check_log(keys: Group, api: _Api, partition: int) -> None:
             assert int(entry.value) == visits[entry.key], f"{where}, which miscounts"
         else:
             *numbers, writer = entry.value.decode().split()
-            spec, status = objects.get(tenant, (0, 0))
-            allowed = [(spec + 1, status)] if writer == "api" else [(spec, spec)]
-            objects[tenant] = (int(numbers[0]), int(numbers[1]))
-            assert objects[tenant] in allowed or objects[tenant] == (spec, status) == (0, 0), (
-                f"{where}, which erases a write")
-        if writer != "api":
+            old, new = objects[tenant, name], (int(numbers[0]), int(numbers[1]))
+            allowed = _may_follow(name, writer, old, objects[tenant, "db"][0])
+            assert new == allowed or new == old == (0, 0), f"{where}, which erases a write"
+            objects[tenant, name] = new
+        if writer not in ("api", "agent"):
             newest = max((token for token in tokens if token < entry.offset), default=None)
             assert int(writer) == newest, f"{where}, from a replaced owner"
 
 
-def _is_reconciled(keys: Group, partition: int) -> bool:
-    rows = {one.key: one.value.split() for one in keys.log(partition) if one.key.endswith(b"/db")}
-    return all(spec == status for spec, status, _ in rows.values())
+def _is_reconciled(keys: Group, partition: int, with_greedy: bool = False) -> bool:
+    rows = {one.key: one.value.split() for one in keys.log(partition)}
+    return all(words[0] == words[1] == rows[key.removesuffix(b"db") + b"vm"][0]
+               for key, words in rows.items()
+               if key.endswith(b"/db") and (with_greedy or key != f"{GREEDY}/db".encode()))
+
+
+def _be_greedy(scene: Scene, keys: Group, api: _Api, owners: list[Driver]) -> None:
+    """One tenant reaches its limit, and its object becomes one whose owner is always refused."""
+    api.greedy.overfill()
+    tenant, neighbour = api.tenants[api.greedy_partition][:2]
+    for node in keys.cluster.addresses:
+        listed = api.stubs.call(node, "List", WAIT_SECONDS, prefix=f"{neighbour}/").entries
+        scene.assertIn(f"{neighbour}/db", [one.key for one in listed])
+    api.agents.check_isolation(tenant, neighbour, api.greedy_partition)
+    api.stubs.call(1, "Put", WAIT_SECONDS, key=f"{GREEDY}/db", value="1 0 api")
+    keys.wait("a shard outlives a refusal", lambda: any(
+        len(refusals := owner.said("refused")) > 1 and refusals[-1] == refusals[-2]
+        for owner in owners))
 
 
 def _read_beside_lost_majority(scene: Scene, keys: Group, api: _Api, stubs: KeyStubs) -> None:
@@ -188,53 +220,67 @@ def _join_owner(keys: Group, name: str) -> Driver:
     return owner
 
 
+def _make_faults(scene: Scene, audit: Consumers, api: _Api, owners: list[Driver],
+                 auditors: list[Driver]) -> None:
+    keys, cluster = audit.input, audit.input.cluster
+    # Each owner goes through an election.
+    for begin, end in (cluster.kill, lambda _: cluster.start()), (cluster.freeze, cluster.thaw):
+        begin(node := keys.leader(0))
+        api.progress()
+        end(node)
+    for owner in owners:
+        partition = min(keys.wait("it owns a partition", owner.owned))
+        follower = min(set(keys.replicas(partition)) - {keys.leader(partition)})
+        cluster.ctl(f"elect {keys.topic}:{partition} --to={follower}")
+
+    # Each owner is replaced, and wakes with work that it has begun.
+    for member in *owners, auditors[0]:
+        member.freeze()
+    heir = _join_owner(keys, "heir")
+    keys.shared_by(heir)
+    api.progress()
+    for member in *owners, auditors[0]:
+        member.thaw()
+    keys.shared_by(heir, *owners)
+    heir.kill()
+    auditors[-1].kill()
+    audit.join("heir")
+    keys.place(0, 3, 4, 5)
+    keys.place(1, 1, 2, 3)
+    api.progress()
+    _read_beside_lost_majority(scene, keys, api, api.stubs)
+    api.progress()
+
+
 @case(together=True)
 def control_plane(scene: Scene) -> None:
-    cluster = scene.cluster(5)
+    cluster = scene.cluster(5, tls=True, flags=[f"--table-memory={TABLE_BYTES}"])
     audit = Consumers(scene, PARTITIONS, cluster, TIMEOUT, input_config=KEYS)
     keys = audit.input
     owners = [_join_owner(keys, language) for language in scene.programs]
     auditors = [audit.join(language) for language in scene.programs]
-    with KeyStubs(cluster, keys.topic) as stubs, (api := _Api(keys, stubs)).running():
+    with KeyStubs(cluster, keys.topic) as stubs, KeyStubs(cluster, keys.topic, ANONYMOUS) as bare:
+        api = _Api(keys, stubs, bare)
         keys.shared_by(*owners)
         audit.owned_by(*auditors)
-        for owner in owners:
-            keys.wait(f"{owner.title} meets a write of the API", lambda: owner.said("conflict"))
-        # Each owner goes through an election.
-        for begin, end in (cluster.kill, lambda _: cluster.start()), (cluster.freeze, cluster.thaw):
-            begin(node := keys.leader(0))
-            api.progress()
-            end(node)
-        for owner in owners:
-            partition = min(keys.wait("it owns a partition", owner.owned))
-            follower = min(set(keys.replicas(partition)) - {keys.leader(partition)})
-            cluster.ctl(f"elect {keys.topic}:{partition} --to={follower}")
-
-        # Each owner is replaced, and wakes with work that it has begun.
-        for member in *owners, auditors[0]:
-            member.freeze()
-        heir = _join_owner(keys, "heir")
-        keys.shared_by(heir)
-        api.progress()
-        for member in *owners, auditors[0]:
-            member.thaw()
-        keys.shared_by(heir, *owners)
-        heir.kill()
-        auditors[-1].kill()
-        audit.join("heir")
-        keys.place(0, 3, 4, 5)
-        keys.place(1, 1, 2, 3)
-        api.progress()
-        _read_beside_lost_majority(scene, keys, api, stubs)
-        api.progress()
-
-    for partition in range(PARTITIONS):
-        keys.wait(f"partition {partition} is reconciled", lambda: _is_reconciled(keys, partition))
+        _be_greedy(scene, keys, api, owners)
+        with api.running():
+            for owner, name in itertools.product(owners, ["/db", "/vm"]):
+                keys.wait(f"{owner.title} meets another's write of {name}", lambda: any(
+                    key.endswith(name) for (key,) in owner.said("conflict")))
+            _make_faults(scene, audit, api, owners, auditors)
+        for one in range(PARTITIONS):
+            keys.wait(f"partition {one} is reconciled", lambda: _is_reconciled(keys, one))
+        scene.assertFalse(_is_reconciled(keys, api.greedy_partition, with_greedy=True))
+        scene.assertLessEqual(api.greedy.repent(), 2 * TENANT_BYTES)
+    keys.wait("the greedy tenant is reconciled",
+              lambda: _is_reconciled(keys, api.greedy_partition, with_greedy=True))
     for owner in owners:
         owner.leave()
     for partition in range(PARTITIONS):
         _check_log(keys, api, partition)
     audit.check()
-    for owner in heir, *owners:
-        spurious = [key for (key,) in owner.said("conflict") if not key.endswith("/db")]
-        scene.assertEqual(spurious, [], f"{owner.title} has a conflict on its own keys")
+    for driver in keys.drivers:
+        spurious = [key for (key,) in driver.said("conflict") if not key.endswith(("/db", "/vm"))]
+        scene.assertEqual(spurious, [], f"{driver.title} has a conflict on its own keys")
+        scene.assertLessEqual({key for key, _ in driver.said("refused")}, {f"{GREEDY}/db"})

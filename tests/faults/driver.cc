@@ -120,32 +120,46 @@ const Error* FailureOfAppend(const AppendOutcome& outcome) {
   return nullptr;
 }
 
-std::optional<Error> UpdateRow(Shard& shard, const std::string& key,
-                               const std::optional<std::string>& old, const std::string& value) {
-  const AppendOutcome outcome = shard.CompareAndSet(key, old, value);
-  if (IsConflict(outcome)) {
-    Print(stdout, "conflict ", key);
-  } else if (const Error* error = FailureOfAppend(outcome)) {
+std::string WordOf(const std::string& value, size_t index) {
+  return std::vector<std::string>(absl::StrSplit(value, ' ')).at(index);
+}
+
+std::optional<Error> Visit(Shard& shard, const TableState& copy, const std::string& key) {
+  const int64_t token = shard.grant().token.value();
+  const std::string own = absl::StrCat(key, "/", token);
+  std::optional<std::string> visits;
+  if (const TableRow* found = shard.Find(own)) visits = found->value;
+  const int64_t next = std::atoll(visits.value_or("0").c_str()) + 1;
+  const AppendOutcome counted = shard.CompareAndSet(own, visits, absl::StrCat(next));
+  if (IsConflict(counted)) {
+    Print(stdout, "conflict ", own);
+  } else if (const Error* error = FailureOfAppend(counted)) {
     return *error;
   }
+  const std::string child = key.substr(0, key.size() - 2) + "vm";
+  const std::string& old = copy.rows.at(key).value;
+  const std::string& old_child = copy.rows.at(child).value;
+  const std::string spec = WordOf(old, 0);
+  const auto written =
+      shard.Txn({{{key, IfValue(old)}, {child, IfValue(old_child)}},
+                 {{key, absl::StrCat(spec, " ", spec, " ", token)},
+                  {child, absl::StrCat(spec, " ", WordOf(old_child, 1), " ", token)}}});
+  if (written.ok()) return std::nullopt;
+  if (!IsConflict(written.error())) return written.error();
+  Print(stdout, "conflict ", shard.Find(key)->value == old ? child : key);
   return std::nullopt;
 }
 
 std::optional<Error> Reconcile(Shard& shard) {
   // This applies the records that have arrived.
   shard.AwaitChanges(Duration(0));
-  const int64_t token = shard.grant().token.value();
-  const auto rows = shard.table().rows;
-  for (const auto& [key, row] : rows) {
-    const std::vector<std::string> words = absl::StrSplit(row.value, ' ');
-    if (!absl::EndsWith(key, "/db") || words.at(0) == words.at(1)) continue;
-    const std::string own = absl::StrCat(key, "/", token);
-    std::optional<std::string> visits;
-    if (const TableRow* found = shard.Find(own)) visits = found->value;
-    const int64_t next = std::atoll(visits.value_or("0").c_str()) + 1;
-    if (auto error = UpdateRow(shard, own, visits, absl::StrCat(next))) return error;
-    const std::string value = absl::StrCat(words[0], " ", words[0], " ", token);
-    if (auto error = UpdateRow(shard, key, row.value, value)) return error;
+  const TableState copy = shard.table();
+  for (const auto& [key, row] : copy.rows) {
+    if (!absl::EndsWith(key, "/db") || WordOf(row.value, 0) == WordOf(row.value, 1)) continue;
+    const std::optional<Error> error = Visit(shard, copy, key);
+    if (!error.has_value()) continue;
+    if (error->reason != v1::ERROR_REASON_QUOTA_EXCEEDED) return error;
+    Print(stdout, "refused ", key, " ", shard.grant().token.value());
   }
   return std::nullopt;
 }

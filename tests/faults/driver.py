@@ -46,11 +46,14 @@ Options:
                         `return`. Later functions do not block.
   changes               No steps. The function prints `seen P VALUE` for each new value of the key
                         `job`, from its start on. It must not poll.
-  reconcile             A step takes a copy of the table, and visits each key that ends with `/db`
-                        and whose value begins with two different words. With a compare-and-set, it
-                        adds 1 to the number at `KEY/TOKEN`. With another one, it replaces the
-                        copy's value by `FIRST FIRST TOKEN`, where `FIRST` is the value's first
-                        word. For a conflict it prints `conflict KEY`, and goes on.
+  reconcile             A step takes a copy of the table, and visits each key `TENANT/db` whose
+                        value begins with two different words, `SPEC` first. With a compare-and-set,
+                        it adds 1 to the number at `KEY/TOKEN`. Then a Txn compares the key and its
+                        child `TENANT/vm` with the copy. It writes `SPEC SPEC TOKEN` to the key, and
+                        `SPEC SECOND TOKEN` to the child, which keeps its second word. After a
+                        conflict, the step prints `conflict KEY` with the key that has changed in
+                        the table. After QUOTA_EXCEEDED, it prints `refused TENANT/db TOKEN`. In
+                        both cases it goes on.
   panic                 The table's change callback panics with the text `a bug` at the key `panic`.
                         Go only: Python's shard has no callback.
   oversized             Each step first sends 2 MiB at the key `big`, and never looks at the
@@ -198,6 +201,7 @@ from collections.abc import Mapping
 
 from quorum_client import (
     Committed,
+    Condition,
     ConflictError,
     HandlerError,
     LockLostError,
@@ -229,19 +233,30 @@ def number(shard: aio.Shard) -> int:
     return int(shard.table.get("n", b"0").split()[0])
 
 
-async def update(shard: aio.Shard, key: bytes, old: bytes | None, value: bytes) -> None:
+async def visit(shard: aio.Shard, rows: dict[bytes, bytes], key: bytes) -> None:
+    child, own = key.removesuffix(b"db") + b"vm", b"%s/%d" % (key, shard.token)
+    spec, status, visits = rows[key].split()[0], rows[child].split()[1], shard.table.get(own)
     try:
-        await shard.compare_and_set(key, old, value)
+        await shard.compare_and_set(own, visits, b"%d" % (int(visits or 0) + 1))
     except ConflictError:
-        say("conflict", key.decode())
+        say("conflict", own.decode())
+    try:
+        await shard.txn(conditions=[Condition(one, if_value=rows[one]) for one in (key, child)],
+                        puts=[Put(key, b"%s %s %d" % (spec, spec, shard.token)),
+                              Put(child, b"%s %s %d" % (spec, status, shard.token))])
+    except ConflictError:
+        say("conflict", (child if shard.table[key] == rows[key] else key).decode())
 
 
 async def reconcile(shard: aio.Shard) -> None:
-    for key, value in list(shard.table.items()):
+    for key, value in (rows := dict(shard.table.items())).items():
         if key.endswith(b"/db") and (words := value.split())[0] != words[1]:
-            visits = shard.table.get(own := b"%s/%d" % (key, shard.token))
-            await update(shard, own, visits, b"%d" % (int(visits or 0) + 1))
-            await update(shard, key, value, b"%s %s %d" % (words[0], words[0], shard.token))
+            try:
+                await visit(shard, rows, key)
+            except RefusedError as error:
+                if error.reason != "QUOTA_EXCEEDED":
+                    raise
+                say("refused", key.decode(), shard.token)
 
 
 async def step(shard: aio.Shard) -> None:

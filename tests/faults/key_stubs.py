@@ -1,10 +1,12 @@
 """Bare stubs of KeyService and CommitService for each node, and the details of their errors."""
 
 import contextlib
+from collections.abc import Sequence
 from typing import Any
 
 import grpc
-from network import Cluster
+from network import Cluster, TlsCluster
+from secure_cluster import tls_channel
 
 # Compactions follow each other closely.
 SMALL_SEGMENTS = {"cleanup.policy": "compact", "segment.bytes": "4096"}
@@ -14,25 +16,35 @@ OUTAGES = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED,
 
 
 class KeyStubs(contextlib.ExitStack):
-    def __init__(self, cluster: Cluster, topic: str) -> None:
+    def __init__(self, cluster: Cluster, topic: str, tls_dir: str | None = None) -> None:
+        """With TLS, the default caller is the administrator."""
         from quorum.v1 import commit_pb2_grpc, key_pb2_grpc
 
         super().__init__()
         self.cluster, self._topic = cluster, topic
         # By default, gRPC would avoid a restarted node for up to two minutes.
         options = [("grpc.use_local_subchannel_pool", 1), ("grpc.max_reconnect_backoff_ms", 500)]
-        channels = {node: self.enter_context(grpc.insecure_channel(address, options))
-                    for node, address in cluster.addresses.items()}
+
+        def dial(address: str) -> grpc.Channel:
+            if not isinstance(cluster, TlsCluster):
+                return grpc.insecure_channel(address, options)
+            own = cluster.admin_dir if tls_dir is None else tls_dir
+            return tls_channel(address, cluster.trusted, own, options=options)
+
+        self.channels = channels = {node: self.enter_context(dial(address))
+                                    for node, address in cluster.addresses.items()}
         self._stubs = {node: key_pb2_grpc.KeyServiceStub(one) for node, one in channels.items()}
         self.commits = {node: commit_pb2_grpc.CommitServiceStub(one).Commit
                         for node, one in channels.items()}
 
-    def call(self, node: int, method: str, seconds: float | None, **fields: Any) -> Any:
+    def call(self, node: int, method: str, seconds: float | None,
+             metadata: Sequence[tuple[str, str]] = (), **fields: Any) -> Any:
         """Makes one attempt."""
         from quorum.v1 import key_pb2
 
         kind = getattr(key_pb2, "GetKeyRequest" if method == "Get" else f"{method}Request")
-        return getattr(self._stubs[node], method)(kind(topic=self._topic, **fields), seconds)
+        request = kind(topic=self._topic, **fields)
+        return getattr(self._stubs[node], method)(request, seconds, metadata)
 
 
 def _detail(error: grpc.RpcError, message: Any) -> Any:

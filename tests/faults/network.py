@@ -50,6 +50,8 @@ class Cluster(LocalCluster):
         """Repeats a command of quorumctl until it succeeds."""
         addresses = ",".join(self.addresses[node] for node in nodes or self.healthy())
         words = [self.quorumctl, *line.split(), "--direct", f"--bootstrap={addresses}"]
+        if isinstance(self, TlsCluster):
+            words.append(f"--tls-dir={self.admin_dir}")
         deadline = time.monotonic() + WAIT_SECONDS
         while (done := subprocess.run(words, capture_output=True, text=True)).returncode != 0:
             assert time.monotonic() < deadline, f"quorumctl {line}: {done.stdout}{done.stderr}"

@@ -76,6 +76,7 @@ class Scene(unittest.TestCase):
         timeouts: Sequence[str] = PATIENT_NODES,
         tls: bool = False,
         released: bool = False,
+        flags: Sequence[str] = (),
     ) -> Cluster:
         """Starts a cluster for the faults of this run alone. `released`: of the last release."""
         assert self._released or not released, "this case needs --released"
@@ -85,7 +86,7 @@ class Scene(unittest.TestCase):
         cluster = kind(quorumd, self._calm.quorumctl, folder, nodes, id)
         cluster.timeouts = timeouts
         # The balancer would move replicas to the nodes that a case has left without one.
-        cluster.flags.append("--balance-after-ms=0")
+        cluster.flags += ["--balance-after-ms=0", *flags]
         self._owned.enter_context(cluster).start()
         return cluster
 

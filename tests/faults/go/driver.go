@@ -74,30 +74,48 @@ func number(shard *quorum.Shard) int {
 
 var errPoison = errors.New("the table has the key poison")
 
-func update(ctx context.Context, shard *quorum.Shard, key string, old, value []byte) error {
-	_, err := shard.CompareAndSet(ctx, key, old, value)
+func visit(ctx context.Context, shard *quorum.Shard, rows map[string][]byte, key string) error {
+	token := shard.Token().Offset
+	child, own := strings.TrimSuffix(key, "db")+"vm", fmt.Sprint(key, "/", token)
+	spec, status := strings.Fields(string(rows[key]))[0], strings.Fields(string(rows[child]))[1]
+	visits, _ := shard.Table().Get(own)
+	n, _ := strconv.Atoi(string(visits))
+	_, err := shard.CompareAndSet(ctx, own, visits, fmt.Append(nil, n+1))
 	if errors.Is(err, quorum.ErrConflict) {
-		say("conflict", key)
-		return nil
+		say("conflict", own)
+	} else if err != nil {
+		return err
 	}
-	return err
+	_, err = shard.Txn(ctx, quorum.Txn{
+		Conditions: []quorum.Condition{
+			{Key: key, IfValue: rows[key]},
+			{Key: child, IfValue: rows[child]},
+		},
+		Puts: []quorum.Put{
+			{Key: key, Value: fmt.Appendf(nil, "%s %s %d", spec, spec, token)},
+			{Key: child, Value: fmt.Appendf(nil, "%s %s %d", spec, status, token)},
+		},
+	})
+	if !errors.Is(err, quorum.ErrConflict) {
+		return err
+	}
+	if now, _ := shard.Table().Get(key); string(now) == string(rows[key]) {
+		key = child
+	}
+	say("conflict", key)
+	return nil
 }
 
 func reconcile(ctx context.Context, shard *quorum.Shard) error {
-	token := shard.Token().Offset
-	for key, value := range shard.Table().State().Rows {
+	rows := shard.Table().State().Rows
+	for key, value := range rows {
 		words := strings.Fields(string(value))
 		if !strings.HasSuffix(key, "/db") || words[0] == words[1] {
 			continue
 		}
-		own := fmt.Sprint(key, "/", token)
-		visits, _ := shard.Table().Get(own)
-		n, _ := strconv.Atoi(string(visits))
-		if err := update(ctx, shard, own, visits, fmt.Append(nil, n+1)); err != nil {
-			return err
-		}
-		done := fmt.Appendf(nil, "%s %s %d", words[0], words[0], token)
-		if err := update(ctx, shard, key, value, done); err != nil {
+		if err := visit(ctx, shard, rows, key); quorum.Reason(err) == "QUOTA_EXCEEDED" {
+			say("refused", key, shard.Token().Offset)
+		} else if err != nil {
 			return err
 		}
 	}
