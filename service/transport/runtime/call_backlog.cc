@@ -65,8 +65,8 @@ void CallBacklog::StartAll() {
   while (!waiting_.empty()) TakeOldest(/*is_full=*/false);
 }
 
-void CallBacklog::NoteWait(Duration timeout, Duration waited, MonoTime now) {
-  late_majority_ = waited > timeout / 4 * 3 ? late_majority_ + 1 : std::max(late_majority_ - 1, 0);
+void CallBacklog::NoteWait(Duration timeout, bool is_late, MonoTime now) {
+  late_majority_ = is_late ? late_majority_ + 1 : std::max(late_majority_ - 1, 0);
   if (!overload_timeout_.has_value() && late_majority_ >= kCallsPerTurn && now - began_ > timeout) {
     overload_timeout_ = timeout;
   }
@@ -99,7 +99,9 @@ void CallBacklog::TakeOldest(bool is_full) {
   const Duration waited = now - oldest.since;
   const Duration left = oldest.call->remaining();
   const Duration timeout = left == Duration::max() ? left : waited + left;
-  NoteWait(timeout, waited, now);
+  // Behind a full backlog, calls wait in the sockets for an unknown time.
+  const bool was_full = waiting_.size() + kCallsPerTurn >= calls_max_ && left != Duration::max();
+  NoteWait(timeout, was_full || waited > timeout / 4 * 3, now);
   if (oldest.call->IsCancelled()) return oldest.call->Close(nullptr, grpc::Status::CANCELLED);
   if (IsSurplus(timeout, waited, kWaitShare, now)) {
     --refusals_left_;

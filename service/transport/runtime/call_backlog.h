@@ -18,7 +18,8 @@
 //   4. Meanwhile the surplus is refused on arrival, which costs less than half as much as after a
 //      wait, and the backlog stays short. A call with twice that timeout or more is refused only
 //      after it has waited for an eighth of its own.
-//   5. A full backlog refuses nothing for being full, but starts its oldest call.
+//   5. A full backlog starts its oldest call, so a burst of any size loses none. But its calls
+//      count as late in 3.
 //
 // Thread: one poller.
 
@@ -70,7 +71,7 @@ class CallBacklog {
   // Called when a call joins an empty backlog.
   void Begin(MonoTime now);
   // These three apply guarantees 2 to 4. A call without a deadline has the longest timeout.
-  void NoteWait(Duration timeout, Duration waited, MonoTime now);
+  void NoteWait(Duration timeout, bool is_late, MonoTime now);
   bool IsSurplus(Duration timeout, Duration wait, int share, MonoTime now) const;
   bool IsSurplusOnArrival(Duration timeout, MonoTime now) const;
   void Refuse(ServerCall& call, MonoTime now);

@@ -229,11 +229,15 @@ TEST_F(BacklogTest, TheStopsOfACpuLimitCauseNoRefusal) {
   EXPECT_EQ(RefusalsFrom(0), 0u);
 }
 
-TEST_F(BacklogTest, AFullBacklogStaysBoundedAndRefusesNothing) {
-  Offer(30'000, kCallCost * 10 / 11, seconds(1), 100);
+TEST_F(BacklogTest, AnOverloadThatFillsTheBacklogKeepsTheRateOfTimelyAnswers) {
+  Offer(45'000, kCallCost * 2 / 3, seconds(1), 100);
+  EXPECT_GE(timely_, 27'000u);
+}
+
+TEST_F(BacklogTest, AFullBacklogStaysBoundedAndRefusesNothingWithinATimeout) {
+  Offer(30'000, kCallCost * 10 / 11, seconds(31), 100);
   EXPECT_LE(open_max_, 100u);
-  for (const Call& call : calls_)
-    ASSERT_NE(call.end->error_code(), grpc::StatusCode::RESOURCE_EXHAUSTED);
+  EXPECT_EQ(RefusalsFrom(0), 0u);
 }
 
 TEST_F(BacklogTest, CallsWithoutADeadlineOutvoteAFewLateOnes) {
