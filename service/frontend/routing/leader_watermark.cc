@@ -31,6 +31,8 @@ namespace {
 
 // A leader that takes longer has lost its majority, and another one may exist by then.
 constexpr Duration kAttemptMax = std::chrono::seconds(2);
+// To move the answer to a poller takes two wakeups itself.
+constexpr size_t kReadersOnShardMax = 2;
 
 class WatermarkQuestion : public RoutedCall {
  public:
@@ -133,7 +135,8 @@ void AnswerReaders(ClientParts& parts, const SharedQuestion& question, MonoTime 
   }
 }
 
-void Send(ClientParts& parts, const std::shared_ptr<SharedQuestions>& questions,
+void Send(ClientParts& parts, Scheduler& scheduler,
+          const std::shared_ptr<SharedQuestions>& questions,
           const std::shared_ptr<SharedQuestion>& question) {
   if (!Planted(Plant::kReaderJoinsSentQuestion)) CloseToReaders(*questions, *question);
   CallOptions options = question->readers.front().options;
@@ -144,10 +147,15 @@ void Send(ClientParts& parts, const std::shared_ptr<SharedQuestions>& questions,
     return std::all_of(question->readers.begin(), question->readers.end(),
                        [](const auto& reader) { return reader.options.cancelled(); });
   };
-  auto done = [&parts, questions, question, deadline = options.deadline](const grpc::Status& status,
-                                                                         Offset watermark) {
+  auto done = [&parts, &scheduler, questions, question, deadline = options.deadline](
+                  const grpc::Status& status, Offset watermark) {
     if (Planted(Plant::kReaderJoinsSentQuestion)) CloseToReaders(*questions, *question);
-    AnswerReaders(parts, *question, deadline, status, watermark);
+    auto answer = [&parts, question, deadline, status, watermark] {
+      AnswerReaders(parts, *question, deadline, status, watermark);
+    };
+    // On a shard's thread, each reader's response would wake a poller.
+    if (question->readers.size() <= kReadersOnShardMax) return answer();
+    scheduler.RunAfter(Duration::zero(), std::move(answer));
   };
   if (options.cancelled()) return done(RoutedCall::Cancelled().ToGrpc(), Offset(0));
   std::make_shared<WatermarkQuestion>(parts, std::move(options), question->topic,
@@ -174,7 +182,9 @@ void AskLeaderWatermark(ClientParts& parts, CallOptions options, std::string top
   question->readers.push_back({std::move(options), std::move(done)});
   questions->unsent.emplace(partition, question);
   parts.scheduler.RunAfter(Duration::zero(),
-                           [&parts, questions, question] { Send(parts, questions, question); });
+                           [&parts, &scheduler = parts.scheduler, questions, question] {
+                             Send(parts, scheduler, questions, question);
+                           });
 }
 
 }  // namespace quorum::transport
