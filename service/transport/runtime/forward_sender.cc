@@ -129,7 +129,10 @@ class ForwardSender::Stream : public std::enable_shared_from_this<Stream> {
 
   void FlushSoon() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     if (std::exchange(flush_is_due_, true)) return;
-    poller_.RunAfter(Duration::zero(), [self = shared_from_this()] { self->Flush(); });
+    auto flush = [self = shared_from_this()] { self->Flush(); };
+    // The calls that are in the sockets join too, because each message costs the leader a commit.
+    if (poller_.IsCurrent()) return poller_.RunWhenIdle(std::move(flush));
+    poller_.RunAfter(Duration::zero(), std::move(flush));
   }
 
   void Flush() {

@@ -78,7 +78,7 @@ class ForwardSenderTest : public testing::Test {
     Latch done;
     poller_.RunAfter(Duration::zero(), [&] {
       run();
-      poller_.RunAfter(Duration::zero(), [&] { done.Set(); });
+      poller_.RunWhenIdle([&] { done.Set(); });
     });
     ASSERT_TRUE(done.Wait());
   }
