@@ -25,6 +25,10 @@ void Bound(const GrpcServerOptions& options, grpc::ChannelArguments* arguments) 
   arguments->SetMaxReceiveMessageSize(kClientMessageBytesMax);
   arguments->SetMaxSendMessageSize(kPeerMessageBytesMax);
   arguments->SetInt(GRPC_ARG_MAX_CONCURRENT_STREAMS, kStreamsPerConnection);
+  // One read of a socket may bring all calls of its connection. By default gRPC cancels some of
+  // them above 1,000, which leaves their outcome unknown, and hides the overload from CallBacklog.
+  arguments->SetInt(GRPC_ARG_SERVER_MAX_PENDING_REQUESTS, 2 * kStreamsPerConnection);
+  arguments->SetInt(GRPC_ARG_SERVER_MAX_PENDING_REQUESTS_HARD_LIMIT, 3 * kStreamsPerConnection);
   // This bounds a token. Between two different limits, gRPC would refuse calls at random.
   arguments->SetInt(GRPC_ARG_MAX_METADATA_SIZE, 16 << 10);
   arguments->SetInt(GRPC_ARG_ABSOLUTE_MAX_METADATA_SIZE, 16 << 10);

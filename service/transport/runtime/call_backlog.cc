@@ -101,7 +101,8 @@ void CallBacklog::TakeOldest(bool is_full) {
   const Duration timeout = left == Duration::max() ? left : waited + left;
   // Behind a full backlog, calls wait in the sockets for an unknown time.
   const bool was_full = waiting_.size() + kCallsPerTurn >= calls_max_ && left != Duration::max();
-  NoteWait(timeout, was_full || waited > timeout / 4 * 3, now);
+  // A call that has expired in gRPC's queues tells nothing about its timeout.
+  if (timeout > Duration::zero()) NoteWait(timeout, was_full || waited > timeout / 4 * 3, now);
   if (oldest.call->IsCancelled()) return oldest.call->Close(nullptr, grpc::Status::CANCELLED);
   if (IsSurplus(timeout, waited, kWaitShare, now)) {
     --refusals_left_;

@@ -191,6 +191,25 @@ TEST_F(ForwardServiceTest, TheStreamToAnOldAddressEndsWithItsLastAnswer) {
   leader_.server->Shutdown(std::chrono::hours(1));
 }
 
+TEST_F(ForwardServiceTest, ABurstOfUnaryCallsInOneReadLosesNone) {
+  level_ = kFormatLevelForward - 1;
+  std::vector<std::future<Answer>> answers;
+  // Each burst lets gRPC read more of the socket at once.
+  for (int burst = 0; burst < 3; ++burst) {
+    EXPECT_TRUE(Txn("t").get().first.ok());
+    Latch sent;
+    Poller::Near().RunAfter(Duration::zero(), [&] {
+      for (int i = 0; i < 5'000; ++i) answers.push_back(Txn("t"));
+      sent.Set();
+    });
+    ASSERT_TRUE(sent.Wait());
+    for (std::future<Answer>& answer : std::exchange(answers, {})) {
+      const grpc::Status status = answer.get().first;
+      ASSERT_TRUE(status.ok()) << status.error_message();
+    }
+  }
+}
+
 TEST_F(ForwardServiceTest, AStreamBeyondItsLimitsEndsWithoutDetailsAfterItsEarlierCalls) {
   v1::ForwardRequest fits;
   while (static_cast<size_t>(fits.calls_size()) < kCarriedCallsPerStream) fits.add_calls();
