@@ -12,6 +12,7 @@ import com.google.protobuf.ByteString;
 import io.grpc.Status;
 import io.quorum.v1.WatchRequest;
 import io.quorum.v1.WatchResponse;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 
 /** The steps of a watch through resets and reconnects. */
@@ -64,6 +65,26 @@ class KeyWatchTest extends KeysFixture {
     }
     assertTrue(
         assertThrows(RefusedException.class, watch::take).toString().contains("tableBytesMax"));
+  }
+
+  @Test
+  void slowReaderOutlivesItsLastConnection() throws Exception {
+    KV.Watch watch = kv.watch("");
+    var first = keys.watches.take();
+    // More messages than the watch reads ahead, so gRPC holds back the end of the stream.
+    for (int i = 0; i < 30; i++) {
+      send(first, "synced a=" + i);
+    }
+    assertEquals("[a=0] [a]", step(watch));
+    int port = nodes.get(0).port();
+    nodes.forEach(ScriptedNode::close);
+    // gRPC ends its shared threads a second after their last channel or server.
+    Thread.sleep(3000);
+    nodes = List.of(new ScriptedNode(1, keys, "127.0.0.1", port));
+    for (int i = 1; i < 30; i++) {
+      assertEquals("[a=" + i + "] [a]", step(watch));
+    }
+    assertEquals("synced a=29", keys.watches.take().request().getResumeToken());
   }
 
   @Test

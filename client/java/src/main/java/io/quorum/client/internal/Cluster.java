@@ -1,5 +1,6 @@
 package io.quorum.client.internal;
 
+import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.quorum.v1.DescribeClusterResponse;
 import java.lang.System.Logger.Level;
@@ -47,6 +48,7 @@ final class Cluster {
   private @Nullable Connection current;
   private @Nullable NodeSearch search;
   private @Nullable Failure closed;
+  private volatile @Nullable ManagedChannel anchor;
   // Whether a seed has had several IP addresses, and whether any node has named a controller.
   private boolean hasPods;
   private boolean controllerSeen;
@@ -149,6 +151,27 @@ final class Cluster {
       connection.close();
     }
     connections.clear();
+    if (anchor != null) {
+      anchor.shutdownNow();
+    }
+  }
+
+  /** Any thread may ask. */
+  boolean isAnchored() {
+    return anchor != null;
+  }
+
+  /**
+   * Keeps a channel that never connects. gRPC ends its shared threads a second after the last
+   * channel. But a call with unread messages outlives its channel, and throws without those
+   * threads.
+   */
+  void anchor(ManagedChannel idle) {
+    if (anchor == null && closed == null) {
+      anchor = idle;
+    } else {
+      idle.shutdownNow();
+    }
   }
 
   void warnRarely(String message) {

@@ -84,7 +84,7 @@ final class Connection {
   }
 
   boolean isTerminated() {
-    return channel.isTerminated();
+    return channel.isTerminated() && calls.isEmpty();
   }
 
   /** Takes no new calls except probes, and closes once the present ones have ended. */

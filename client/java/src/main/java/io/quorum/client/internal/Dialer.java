@@ -127,6 +127,10 @@ final class Dialer {
         List<String> pinned = Addresses.pinAll(address);
         cluster.loop.execute(() -> cluster.onResolved(address, pinned));
       }
+      if (!cluster.isAnchored()) {
+        ManagedChannel idle = cluster.credentials.newChannel(address);
+        cluster.loop.execute(() -> cluster.anchor(idle));
+      }
       ManagedChannel channel = cluster.credentials.newChannel(address);
       cluster.loop.execute(() -> verify(new Connection(cluster, address, channel)));
     } catch (UnknownHostException e) {
