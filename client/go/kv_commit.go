@@ -178,6 +178,8 @@ func (w *keyWrite) sendPlain(ctx context.Context, timeout time.Duration) (*pb.Tx
 	w.request.Txn.Timeout = durationpb.New(timeout)
 	// A transfer must stay at its node, because it cannot be repeated.
 	w.route.pace.moves = 1
+	// A follower can repeat the Txn if the leader dies.
+	w.route.hint = 0
 	return retryLoop(ctx, c, func(ctx context.Context) (*pb.TxnResponse, *Error, bool) {
 		answer, failure, again := w.sendOnce(ctx, timeout+answerGrace, c.keys.Txn)
 		return answer, failure, again && failure.outcome == ErrRefused

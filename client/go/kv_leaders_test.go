@@ -85,11 +85,16 @@ func TestABusyClientCallsTheLeaderOfAKey(t *testing.T) {
 		expectEqual(t, c.nodesOf(9, getting(t, pinned, "k")), "[3]")
 		stale := client.KVWith("t", &KVOptions{StaleOK: true})
 		expectEqual(t, c.nodesOf(9, getting(t, stale, "k")), "[1 2 3]")
-		// These nodes lack Commit, so the hint must outlast the fallback to Txn.
-		remove := func() error { return kv.Delete(patience(t), "acme/db", nil) }
-		expectEqual(t, c.nodesOf(9, remove), "[3]")
+	})
+}
+
+func TestAWriteWithoutAStampTakesNoHint(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		kv, get := c.hinted()
+		// These nodes lack Commit.
 		put := func() error { return errorIn(kv.Put(patience(t), "k", nil, nil)) }
-		expectEqual(t, c.nodesOf(9, put), "[1]")
+		expectEqual(t, c.nodesOf(9, put), "[1 2 3]")
+		expectEqual(t, c.nodesOf(9, get), "[1]")
 	})
 }
 
@@ -164,8 +169,8 @@ func TestAnImpatientCallerLeavesASilentLeader(t *testing.T) {
 func TestOnlyARetriableFailureSuspendsAHint(t *testing.T) {
 	clusterTest(t, func(t *testing.T, c *fakeCluster) {
 		kv, get := c.hinted()
-		c.node(1).keyFailure.Store(&conditionFalse)
-		expectError(t, kv.Delete(patience(t), "k", nil), ErrConflict)
+		c.node(1).keyFailure.Store(&denied)
+		expectEqual(t, status.Code(get()), codes.PermissionDenied)
 		c.node(1).keyFailure.Store(nil)
 		expectEqual(t, c.nodesOf(9, get), "[1]")
 

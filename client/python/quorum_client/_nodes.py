@@ -162,7 +162,7 @@ class Nodes:
         hinted = self._to_hinted(attempts.hint)
         link = hinted or await self.route(place, attempts)
         seconds = attempts.attempt_seconds()
-        if hinted and attempts.may_repeat:
+        if hinted:
             seconds = min(seconds, _HINTED_ATTEMPT_SECONDS)
         try:
             with self.using(link), self._testing(hinted) if hinted else contextlib.nullcontext():

@@ -63,8 +63,13 @@ class SteadyTest(WithHints):
                      lambda: pinned.put(KEYS[0], "v")):
             self.assertEqual(self.reached_by(call), [2])
         self.assertEqual(self.reached_by(lambda: kv.get(KEY, stale_ok=True)), [1])
+
+    def test_a_write_without_a_stamp_takes_no_hint(self) -> None:
+        self.never_silent()
+        self.learn()
         self.second.writes.append(fail("UNIMPLEMENTED"))
-        self.assertEqual(self.reached_by(lambda: kv.put(KEY, "without a stamp")), [2])
+        self.assertEqual(self.reached_by(lambda: self.kv.put(KEY, "v")), [1, 2])
+        self.assertEqual(self.get(), [2])
 
     def test_the_hint_follows_the_partitioner_of_the_topic(self) -> None:
         self.never_silent()
@@ -138,14 +143,14 @@ class OutageTest(WithHints):
         until("calls avoid the leader", lambda: self.get() == [1])
         self.assertFalse(late.done())
 
-    def test_a_leader_must_give_up_early_unless_the_write_cannot_be_repeated(self) -> None:
+    def test_only_a_hinted_attempt_has_a_short_timeout(self) -> None:
         self.never_silent()
         self.learn()
-        self.second.writes += [fail("UNIMPLEMENTED"), lambda _: None,
+        self.second.writes += [fail("UNIMPLEMENTED"),
                                fail("DEADLINE_EXCEEDED", "REQUEST_TIMED_OUT")]
         self.kv.put(KEY, "without a stamp")
         self.kv.put(KEY, "v")
-        (_, plain, hinted), (retry,) = self.second.write_requests, self.first.write_requests
+        (_, hinted), (plain, retry) = self.second.write_requests, self.first.write_requests
         seconds = [one.timeout.seconds for one in (plain, hinted.txn, retry.txn)]
         self.assertEqual([one > 1 for one in seconds], [True, False, True])
 

@@ -70,7 +70,7 @@ class KeyLeadersTest {
   }
 
   @Test
-  void writesCallLeaderWithAndWithoutStamp() throws Exception {
+  void onlyStampedWritesCallLeader() throws Exception {
     connect();
     awaitCallAt(
         LEADER,
@@ -86,11 +86,13 @@ class KeyLeadersTest {
         LEADER,
         () -> {
           var delete = start(() -> kv.txn(Txn.builder().delete(KEY).build()));
-          keys.commits.take().fail(Status.UNIMPLEMENTED);
+          var commit = keys.commits.take();
+          commit.fail(Status.UNIMPLEMENTED);
           var txn = keys.txns.take();
           txn.reply(written(5));
           delete.get();
-          return txn.node();
+          assertEquals(1, txn.node());
+          return commit.node();
         });
   }
 
@@ -113,7 +115,7 @@ class KeyLeadersTest {
   }
 
   @Test
-  void leaderMayHoldOnlyAnUnrepeatableAttemptForLong() throws Exception {
+  void onlyHintedAttemptHasShortTimeout() throws Exception {
     connect();
     Held held = holdAtLeader();
     held.attempt.reply(ABSENT);
@@ -130,7 +132,7 @@ class KeyLeadersTest {
           long commitSeconds = commit.request().getTxn().getTimeout().getSeconds();
           assertEquals(commit.node() == LEADER, commitSeconds == 0);
           assertNotEquals(0, txn.request().getTimeout().getSeconds());
-          return commit.node() == txn.node() ? txn.node() : 0;
+          return commit.node();
         });
   }
 

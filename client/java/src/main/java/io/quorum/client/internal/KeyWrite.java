@@ -76,11 +76,6 @@ abstract class KeyWrite<Q, R> extends UnaryCall<Q, R> {
     }
 
     @Override
-    boolean isRepeatable() {
-      return idempotent;
-    }
-
-    @Override
     boolean mayRetry(Failure failure) {
       return idempotent || !isInDoubt();
     }

@@ -84,9 +84,10 @@ final class KeyWriter {
     Checks.requestSize("the write", Integer.toUnsignedLong(txn.getSerializedSize()));
     var key = LeaderHints.Key.firstOf(txn);
     TxnResponse answer = writeStamped(txn, key, deadline, leaseTtlMs(txn), Retry.ATTEMPT_MS);
+    // A Txn takes no hint, because a follower can repeat it if the leader dies.
     return answer != null
         ? answer
-        : await(new KeyWrite.Plain(cluster, txn, PLAIN_ATTEMPT_MS, false), key, deadline);
+        : await(new KeyWrite.Plain(cluster, txn, PLAIN_ATTEMPT_MS, false), null, deadline);
   }
 
   private <R> R await(KeyWrite<?, R> write, LeaderHints.@Nullable Key key, long deadline) {

@@ -51,11 +51,6 @@ abstract class UnaryCall<Q, R> {
     return false;
   }
 
-  /** Whether another attempt may follow one whose outcome is unknown. */
-  boolean isRepeatable() {
-    return true;
-  }
-
   /** Whether an earlier attempt may have taken effect. */
   final boolean isInDoubt() {
     return inDoubt;
@@ -193,7 +188,7 @@ abstract class UnaryCall<Q, R> {
             onAnswer.accept(answer);
           }
         };
-    long nodeMs = hintedNode != 0 && isRepeatable() ? Math.min(limitMs, HINTED_MS) : limitMs;
+    long nodeMs = hintedNode != 0 ? Math.min(limitMs, HINTED_MS) : limitMs;
     Q request = request(cluster.id(), Time.nodeTimeout(nodeMs));
     attempt = Call.unary(connection, method, request, limitMs, onAnswered, onFailed);
     attempt.watchdog.whenLate(this::doubtHint);
