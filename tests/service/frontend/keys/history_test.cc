@@ -242,7 +242,7 @@ TEST(TableSizeTest, ASampleFollowsPutsAndDeletions) {
   };
   const size_t whole = apply(20'000, "value");
   EXPECT_EQ(apply(20'000, "other"), whole);
-  EXPECT_EQ(apply(10'000, std::nullopt), whole / 2);
+  EXPECT_EQ(apply(10'000, std::nullopt), (whole + transport::Tenants::CounterBytes("")) / 2);
 }
 
 }  // namespace
