@@ -151,7 +151,7 @@ constexpr KnownPlant kKnownPlants[] = {
     {"LocalAttemptIsUnstamped", kFirstKeySeed + 24},
     {"TxnRefusalHidesUnknown", kFirstKeySeed + 12},
     {"SlotIsShared", kFirstKeySeed + 6},
-    {"ReaderJoinsSentQuestion", kFirstKeySeed + 1},
+    {"ReaderJoinsSentQuestion", kFirstKeySeed + 43},
     {"RelayKeepsDuplicateMark", kFirstKeySeed + 12},
     {"EvictedStampCountsAsNew", kFirstKeySeed + 98},
     {"RetryTakesNewPosition", kFirstKeySeed + 345},

@@ -244,6 +244,7 @@ void SimCall::Send(Pipe& pipe, Kind kind, const grpc::ByteBuffer& message, Durat
   const SimCalls::Transit transit = calls_.DrawTransit(*channel_, up);
   // A call that breaks at its very end leaves the caller in doubt.
   if (transit.breaks && !up && kind == Kind::kClose) kind = Kind::kBreak;
+  if (!up && kind == Kind::kMessage) extra += calls_.DrawAnswerDelay(*channel_, path_);
   WorldTime at = calls_.queue_.now() + transit.delay + extra;
   if (!pipe.wire.empty()) at = std::max(at, pipe.wire.back().at);
   // Frames of the same time share one event.

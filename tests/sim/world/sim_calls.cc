@@ -156,6 +156,14 @@ SimCalls::Transit SimCalls::DrawTransit(const SimChannel& channel, bool up) {
   return transit;
 }
 
+// A write must be acknowledged while a ReadIndex travels back, or a reader that joins it is right.
+Duration SimCalls::DrawAnswerDelay(const SimChannel& channel, const std::string& path) {
+  const bool is_late = options_.keys.users > 0 && channel.from() != kOutside &&
+                       path == transport::PathOf<v1::ListOffsetsRequest>() && prng_.Chance(250'000);
+  if (!is_late) return Duration::zero();
+  return prng_.Between(Duration::zero(), 6 * options_.network.delay_max + options_.disk.sync_max);
+}
+
 Duration SimCalls::DrawKeepalive() {
   return prng_.Between(options_.raft.fetch_timeout, 4 * options_.raft.fetch_timeout);
 }

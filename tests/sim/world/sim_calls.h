@@ -133,6 +133,7 @@ class SimCalls {
   // `up` is the direction from the caller to the server.
   bool IsBlocked(const SimChannel& channel, bool up) const;
   Transit DrawTransit(const SimChannel& channel, bool up);
+  Duration DrawAnswerDelay(const SimChannel& channel, const std::string& path);
   // How long it takes to notice that the other machine is gone.
   Duration DrawKeepalive();
 
