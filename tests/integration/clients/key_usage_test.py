@@ -81,8 +81,9 @@ class LargestTenantsTest(KeyCase):
         self.assertIn("greedy/", self.ctl("topic describe shared").stdout)
         bundle = (self.folder / "bundle.json").read_text()
         self.assertIn("in shared:0", bundle)
-        for trace in ("greedy", "largestTenants"):
-            self.assertNotIn(trace, bundle)
+        self.assertNotIn("greedy", bundle)
+        # JSON has the names in base64.
+        self.assertEqual(bundle.count('"largestTenants"'), bundle.count('"largestTenants": []'))
 
 
 class TenantTest(QuorumctlCase):

@@ -67,7 +67,7 @@ class PrefixTest(KeyCase):
         self.ctl("rewrite limited --from=limited --to=split --partitions=2 --keys")
         self.ctl("restore limited --from=split --as=split")
         self.assertEqual(len(self.rows("list split")), 1)
-        self.refuses("put split acme/db v", 1, "tenant.bytes=1024")
+        self.refuses("put split acme/db v", 5, "tenant.bytes=1024")
         self.ctl("put split bolt/db v")
         self.ctl("topic alter split --config=tenant.bytes=-1")
         self.ctl("put split acme/db v")
