@@ -448,6 +448,10 @@ void SimCluster::CheckIdle() {
   const auto rounds = [](const SimNode& node) { return node.rounds() - 2 * node.scrub_reads(); };
   for (const auto& node : nodes_) before.emplace_back(rounds(*node), node->controller_rounds());
   const uint64_t points_before = world_.statistics.Get(Counter::kPoints);
+  const auto image_end = [this] {
+    return world_.snapshots.Model(kMetadataPartition).now().adopted.image.end;
+  };
+  const Offset image_before = image_end();
   const auto campaigns = [this] {
     return world_.statistics.Get(Counter::kElections) +
            world_.statistics.Get(Counter::kVotesRefused);
@@ -461,7 +465,10 @@ void SimCluster::CheckIdle() {
   if (campaigns() > campaigns_before) {
     failure_.Report("stability", "somebody campaigned while everything was well");
   }
-  if (world_.statistics.Get(Counter::kPoints) > points_before) {
+  if (const uint64_t points = world_.statistics.Get(Counter::kPoints) - points_before; points > 0) {
+    // An idle controller notices only in its next round that the catalog is worth one more fold.
+    // That takes a point for the offer, and one for the adoption.
+    if (points <= 2 && image_end() > image_before) return;
     if (!ClocksWereWrong()) failure_.Report("busy loop", "an idle partition has got a new point");
     return;
   }
