@@ -25,7 +25,8 @@ bool ShardSettings::TellPolicy(PartitionId id) {
   // The last settings of a topic that the catalog no longer has are unknown, so it keeps
   // everything.
   shard::PolicyCall call{id, topic == nullptr ? CleanupPolicy() : topic->policy};
-  call.is_known = topic != nullptr;
+  // Nothing is compressed before the raise, because an older node may still register.
+  call.is_known = topic != nullptr && !IsBelowLowestLevel();
   return local->second == ReplicaLifecycle::kOpen && loop_.Post(id, call);
 }
 
@@ -100,6 +101,11 @@ bool ShardSettings::IsHeldBack() const {
 
 void ShardSettings::TellShards() {
   if (follower_.failed() || IsHeldBack()) return;
+  if (told_.format_level < config_.format_level_min() && !IsBelowLowestLevel()) {
+    for (const auto& [id, lifecycle] : replicas_.all()) {
+      if (id != kMetadataPartition) untold_.insert(id);
+    }
+  }
   for (auto id = untold_.begin(); id != untold_.end();) {
     id = TellPolicy(*id) ? untold_.erase(id) : std::next(id);
   }
