@@ -109,8 +109,15 @@ class Group:
     def await_grants(self, count: int) -> None:
         """Waits until each node knows so many ACL entries for topics."""
         for node in self.cluster.healthy():
-            self.wait(f"node {node} has the grants", lambda: count == sum(
-                bool(one.topic) for one in self.ask("Admin", "DescribeAccess", node).grants))
+            self.wait(f"node {node} has the grants", lambda: self._count_grants(node) == count)
+
+    def _count_grants(self, node: int) -> int:
+        count, token = 0, ""
+        while True:
+            page = self.ask("Admin", "DescribeAccess", node, page_size=1000, page_token=token)
+            count += sum(bool(one.topic) for one in page.grants)
+            if not (token := page.next_page_token):
+                return count
 
     def progress(self, *partitions: int) -> None:
         """Waits until each partition gets another count, from its newest owner."""
