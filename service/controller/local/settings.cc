@@ -26,7 +26,8 @@ bool ShardSettings::TellPolicy(PartitionId id) {
   // everything.
   shard::PolicyCall call{id, topic == nullptr ? CleanupPolicy() : topic->policy};
   // Nothing is compressed before the raise, because an older node may still register.
-  call.is_known = topic != nullptr && !IsBelowLowestLevel();
+  call.is_known =
+      topic != nullptr && (!IsBelowLowestLevel() || Planted(Plant::kLevelHoldsNothingBack));
   return local->second == ReplicaLifecycle::kOpen && loop_.Post(id, call);
 }
 
