@@ -99,7 +99,10 @@ TEST_F(ProducerTest, NamedProducer_StopsOnlyThePartitionOfAFailedSend) {
 
 TEST_F(ProducerTest, NamedProducer_GoesOnAfterABlockingRefusalOrAConflict) {
   log_.RefuseValues("wrong");
-  Producer producer(*client_, {"me"});
+  ProducerOptions options{"me"};
+  // Otherwise the last append could overtake the conditional one, and get its scripted refusal.
+  options.outstanding_max = 1;
+  Producer producer(*client_, options);
   EXPECT_EQ(LetterOf(producer.AppendAndWait(SpecOf("wrong"))), 'R');
   EXPECT_EQ(LetterOf(producer.AppendAndWait({kOrders, {}})), 'R');
   node_.append.Then(FailWith(AsRefused({google::rpc::ABORTED, "OFFSET_MISMATCH"})));
