@@ -55,17 +55,18 @@ func (s *Store) Exists(ctx context.Context, key string, _ *store.ReadOptions) (b
 }
 
 func (s *Store) Put(ctx context.Context, key string, value []byte, opts *store.WriteOptions) error {
-	_, err := s.put(ctx, key, value, "", opts)
+	_, err := s.put(ctx, key, value, quorum.Precondition{}, opts)
 	return err
 }
 
 func (s *Store) put(
-	ctx context.Context, key string, value []byte, version string, opts *store.WriteOptions,
+	ctx context.Context, key string, value []byte, condition quorum.Precondition,
+	opts *store.WriteOptions,
 ) (quorum.KeyEntry, error) {
 	if opts = cmp.Or(opts, &store.WriteOptions{}); opts.KeepAlive {
 		return quorum.KeyEntry{}, store.ErrCallNotSupported
 	}
-	return s.kv.Put(ctx, key, value, &quorum.PutOptions{If: quorum.IfVersion(version), TTL: opts.TTL})
+	return s.kv.Put(ctx, key, value, &quorum.PutOptions{If: condition, TTL: opts.TTL})
 }
 
 func (s *Store) Delete(ctx context.Context, key string) error { return s.kv.Delete(ctx, key, nil) }
@@ -80,7 +81,7 @@ func (s *Store) AtomicPut(
 			return false, nil, err
 		}
 	}
-	entry, err := s.put(ctx, key, value, version, opts)
+	entry, err := s.put(ctx, key, value, quorum.IfVersion(version), opts)
 	if errors.Is(err, quorum.ErrConflict) {
 		return false, nil, conflict
 	} else if err != nil {
