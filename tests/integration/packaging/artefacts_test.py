@@ -194,7 +194,7 @@ class TarballTest(unittest.TestCase):
                 write(root / folder / name, "another library")
         programs = Installation(self, "links", root)
         programs.environment["LD_LIBRARY_PATH"] = "/lib"
-        nodes = programs.start_cluster("", NAMED)
+        nodes = programs.start_cluster("", NAMED, "--insecure")
         programs.survive_the_leader(nodes)
         alive = next(process for process in nodes.values() if process.poll() is None)
         shown = run("unshare", "--mount-proc", "sh", "-c", "cat $0/comm; readlink $0/exe",
