@@ -3,6 +3,7 @@
 
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -12,6 +13,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
+#include "absl/strings/strip.h"
 #include "service/access/entries.h"
 #include "service/access/principal.h"
 #include "service/access/table.h"
@@ -31,25 +33,33 @@ std::vector<std::string> LinesOf(absl::string_view input, size_t count_min) {
   return lines;
 }
 
-// A principal and a topic, and then grants of `read` as pairs of patterns.
+// A principal and TOPIC/KEY, and then grants of `read` as pairs of patterns.
 Rewritten CheckGrants(absl::string_view input) {
   const std::vector<std::string> lines = LinesOf(input, 4);
   access::Entries entries;
-  bool matches = lines[0] == access::kNode;
+  const auto [topic, key] =
+      std::pair<std::string, std::string>(absl::StrSplit(lines[1], absl::MaxSplits('/', 1)));
+  bool has_topic = lines[0] == access::kNode;
+  bool has_prefix = false;
   for (size_t i = 2; i + 1 < lines.size(); i += 2) {
     const access::AclEntry grant{lines[i], access::Role::kRead, lines[i + 1]};
     if (const std::string fault = access::FindFault(grant); !fault.empty()) {
       CHECK(text::IsPrintableUtf8(fault) && fault.size() < 8 * text::kShownBytesMax);
       return std::nullopt;
     }
-    // The key of the catalog's record must have one reading.
-    CHECK(!absl::StrContains(grant.topic, '/') && text::IsPrintableUtf8(grant.principal));
+    CHECK(text::IsPrintableUtf8(grant.principal));
     CHECK(!access::MatchesTopic(grant.topic, "__metadata"));
-    matches = matches || (access::MatchesPrincipal(grant.principal, lines[0]) &&
-                          access::MatchesTopic(grant.topic, lines[1]));
     entries.grants.insert(grant);
+    if (!access::MatchesPrincipal(grant.principal, lines[0])) continue;
+    if (absl::StrContains(grant.topic, '/')) {
+      has_prefix |= absl::StartsWith(lines[1], absl::StripSuffix(grant.topic, "*"));
+    } else {
+      has_topic |= access::MatchesTopic(grant.topic, topic);
+    }
   }
-  CHECK_EQ(access::Table(entries).Allows(lines[0], access::Role::kRead, lines[1]), matches);
+  const access::Table table(entries);
+  CHECK_EQ(table.Allows(lines[0], access::Role::kRead, topic), has_topic);
+  CHECK_EQ(table.AllowsKey(lines[0], access::Role::kRead, topic, key), has_topic || has_prefix);
   return std::string(input);
 }
 
@@ -136,7 +146,7 @@ std::vector<Parser> Parsers() {
   return {
       {"grants",
        CheckGrants,
-       {"cn:app\norders\ncn:app\norders",
+       {"cn:app\norders\ncn:app\norders", "cn:app\norders/a/b\ncn:*\norders/a/*\nanyone\nb/c/*",
         "jwt:system:a\n_a\njwt:system:*\n_*\nanyone\nb*\nuri:spiffe://a/b\n*\ntoken:*\n_a"}},
       {"callers", CheckCallers, {"*.shop\napi.shop", "a*\na\\x2b"}},
       {"certificate", CheckCertificate, {SampleCertificate()}},

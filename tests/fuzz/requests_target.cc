@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 #include <type_traits>
+#include <utility>
 #include <vector>
 
 #include "absl/log/globals.h"
@@ -24,8 +25,13 @@
 #include "quorum/v1/every_schema.h"
 #include "quorum/v1/log.pb.h"
 #include "service/base/check.h"
+#include "service/base/crc32c.h"
+#include "service/base/digest.h"
+#include "service/base/little_endian.h"
 #include "service/base/wire.h"
+#include "service/frontend/keys/image_seal.h"
 #include "service/frontend/keys/table/key_tokens.h"
+#include "service/frontend/read/image_cursor.h"
 #include "service/frontend/write/append_request.h"
 #include "service/frontend/write/wire_records.h"
 #include "service/rpc/dispatch/methods.h"
@@ -272,6 +278,28 @@ Parser TokenParser(const char* name, const Token& seed,
   return {name, check, {FormatToken(seed, filter)}};
 }
 
+// The input is a place in a snapshot, as in a resume token behind its checksum. A tenant who has
+// the sealed token of one place must get no other with its seal.
+Parser SealParser() {
+  const transport::ImagePlace granted{
+      {TopicId(7), 2}, {ImageKind::kFold, Offset(300), 9000, DigestOf("snapshot")}, 512, 3};
+  const std::string token = transport::EncodeResumeToken(granted);
+  const Digest seal = transport::DecodeResumeToken(transport::SealImageToken(token))->image.digest;
+  const auto check = [token, seal](absl::string_view input) -> Rewritten {
+    std::string checksum;
+    AddLittleEndian(Crc32c(input), 4, &checksum);
+    auto place = transport::DecodeResumeToken(absl::StrCat(checksum, input));
+    if (!place.has_value()) return std::nullopt;
+    const std::string own = transport::EncodeResumeToken(*place);
+    const Digest digest = std::exchange(place->image.digest, seal);
+    CHECK(transport::OpenImageToken(transport::SealImageToken(own), digest.bytes()) == own);
+    const std::string forged = transport::EncodeResumeToken(*place);
+    CHECK_EQ(transport::OpenImageToken(forged, digest.bytes()).has_value(), own == token);
+    return own.substr(checksum.size());
+  };
+  return {"sealed_token", check, {token.substr(4)}};
+}
+
 // The generated pool has only the schemas that the program refers to.
 void LinkSchemas() {
   (void)grpc::health::v1::HealthCheckRequest::descriptor();
@@ -307,6 +335,7 @@ std::vector<Parser> Parsers() {
                                                         Offset(90),
                                                         "place"},
                                 transport::ParseHistoryToken));
+  parsers.push_back(SealParser());
   for (const transport::Method& method : transport::AllMethods()) {
     const std::string name = absl::StrReplaceAll(method.path + 1, {{"/", "."}});
     const pb::MethodDescriptor* declared =
