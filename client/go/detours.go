@@ -35,7 +35,8 @@ const (
 // noteResult learns from the end of a call or stream.
 func (p *pool) noteResult(l *link, r *route, err error) {
 	if r.hinted && err != nil && errorOf(status.Convert(err)).retryable() {
-		p.doubtHint(r)
+		// The node may be silent or cut off, and must not get more than its share.
+		p.unhintedUntil[r.hint] = time.Now().Add(hintPause)
 	}
 	if err == nil {
 		delete(p.avoidedUntil, l.node)

@@ -135,8 +135,9 @@ func readKeys[Request, Answer any](
 ) (*Answer, *Error) {
 	limit := keyAttemptTimeout
 	return retryLoop(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
-		*timeout = durationpb.New(c.nodes.nodeTimeout(w.hint, limit))
-		answer, failure, again := invokeOnce(ctx, c, &w, limit+answerGrace, call, request)
+		var wait time.Duration
+		*timeout, wait = c.nodes.attemptTimes(w.hint, limit)
+		answer, failure, again := invokeOnce(ctx, c, &w, wait, call, request)
 		limit = nextKeyTimeout(limit, failure)
 		return answer, failure, again
 	})

@@ -287,7 +287,8 @@ func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) 
 		return nil, failure.with(ErrRefused), false
 	}
 	txn := w.request.Txn
-	txn.Timeout = durationpb.New(w.client.nodes.nodeTimeout(w.route.hint, w.timeout))
+	var limit time.Duration
+	txn.Timeout, limit = w.client.nodes.attemptTimes(w.route.hint, w.timeout)
 	topic := w.slots.topic.Load()
 	if topic == nil || topic.id != *txn.TopicId {
 		// A lock names its own topic id, for which no write is known.
@@ -302,7 +303,6 @@ func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) 
 			w.request.CommittedOffset, w.request.CommittedEpoch = known.Offset, known.Epoch
 		}
 	}
-	limit := w.timeout + answerGrace
 	if w.attemptTime != nil {
 		// It grows by itself, so the pace must not double it.
 		limit, w.route.pace = w.attemptTime(w.attempts), pace{}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 const (
@@ -17,8 +18,6 @@ const (
 	descriptionInterval = time.Second
 	// The wait after a failed description, and the time for which a node loses its hints.
 	hintPause = 10 * time.Second
-	// A leader that is cut off holds an attempt for all its time, while the others elect a successor.
-	hintedTimeout = 750 * time.Millisecond
 )
 
 // keyLeaders has the last description of a topic.
@@ -73,30 +72,22 @@ func (l *keyLeaders) describe(c *Client, topic string) {
 	}
 }
 
-// nodeTimeout returns the time that a node gets for the next attempt of a repeatable call.
-func (p *pool) nodeTimeout(hint int32, usual time.Duration) time.Duration {
+// attemptTimes returns the request's timeout and the client's wait for the next attempt of a
+// repeatable call. A hinted attempt must leave a failed leader before the others have replaced it.
+func (p *pool) attemptTimes(hint int32, usual time.Duration) (*durationpb.Duration, time.Duration) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	if p.findHinted(hint) != nil {
-		return min(usual, hintedTimeout)
+		return durationpb.New(electionAttemptTimeout * 9 / 10), electionAttemptTimeout
 	}
-	return usual
+	return durationpb.New(usual), usual + answerGrace
 }
 
-// The callers of the next two hold the pool's mutex.
-
-// findHinted returns the link of a hint, or nil if the call should go as if it had none.
+// findHinted returns the link of a hint, or nil if the call should go as if it had none. The caller
+// holds the pool's mutex.
 func (p *pool) findHinted(node int32) *link {
 	if node == 0 || time.Now().Before(p.unhintedUntil[node]) {
 		return nil
 	}
 	return p.find(func(l *link) bool { return l.node == node && p.isPrompt(l) })
-}
-
-// doubtHint is called when an attempt is late, or has failed with a retriable error. If a hint has
-// chosen its node, that node may be silent or cut off, and must not get more than its share.
-func (p *pool) doubtHint(r *route) {
-	if r.hinted {
-		p.unhintedUntil[r.hint] = time.Now().Add(hintPause)
-	}
 }

@@ -129,7 +129,7 @@ func delayed(call func() error) (waits []time.Duration) {
 }
 
 // The descriptions keep naming the failed node, as those of a cut-off node would.
-func TestAFailedLeaderGetsOnlyItsShareOnceACallIsLate(t *testing.T) {
+func TestAFailedLeaderGetsOnlyItsShareOnceACallHasLeftIt(t *testing.T) {
 	for name, fail := range map[string]func(*fakeNode){
 		"silent":  (*fakeNode).freeze,
 		"cut off": func(n *fakeNode) { n.cut.Store(true) },
@@ -145,8 +145,8 @@ func TestAFailedLeaderGetsOnlyItsShareOnceACallIsLate(t *testing.T) {
 				_, get := c.hinted()
 				fail(c.node(1))
 				with := delayed(get)
-				// 25 calls start before the first one is late.
-				if len(with) > len(without)+25 || slices.Max(with) > slices.Max(without)*11/10 {
+				// 50 calls start before the first one leaves, which precedes an election at 750 ms.
+				if len(with) > len(without)+50 || slices.Max(with) > 600*time.Millisecond {
 					t.Errorf("with a hint, the waits were %v, and without one %v", with, without)
 				}
 			})
@@ -240,7 +240,7 @@ func TestOnlyARepeatableAttemptLeavesACutOffLeaderEarly(t *testing.T) {
 		kv.client.nodes.mutex.Unlock()
 		done := inBackground(func() error { return kv.Delete(t.Context(), "k", nil) })
 		call := <-calls
-		expectEqual(t, call.request.(*pb.CommitRequest).Txn.Timeout.AsDuration(), 750*time.Millisecond)
+		expectEqual(t, call.request.(*pb.CommitRequest).Txn.Timeout.AsDuration(), 450*time.Millisecond)
 		call.answer(status.Error(codes.Unimplemented, ""))
 		call = <-calls
 		expectEqual(t, call.request.(*pb.TxnRequest).Timeout.AsDuration(), defaultTimeout/2)

@@ -198,7 +198,7 @@ type routeKey struct{}
 type routeOptions struct {
 	// The node to take if it is usable; 0 means any.
 	prefer int32
-	// The node to take unless it has lately been slow or has failed (kv_leaders.go); 0 means none.
+	// The node to take unless it has lately failed (kv_leaders.go); 0 means none.
 	hint int32
 	// The link whose node to take last; may be nil.
 	avoid *link
@@ -291,9 +291,6 @@ func (r *route) heard() {
 }
 
 func (r *route) late() {
-	r.pool.mutex.Lock()
-	r.pool.doubtHint(r)
-	r.pool.mutex.Unlock()
 	r.pool.suspect(func(l *link) bool { return l == r.link })
 	r.pool.openSpare()
 	r.pool.checkStuck()

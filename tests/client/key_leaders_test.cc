@@ -150,16 +150,35 @@ TEST_F(KeyLeadersTest, OnlyAHintedAttempt_HasAShortTimeout) {
   EXPECT_EQ(nodes_[1].commit.requests().back().txn().timeout().seconds(), 0);
 }
 
-TEST_F(KeyLeadersTest, LateLeader_LosesItsHints) {
+TEST_F(KeyLeadersTest, LeaderThatAnswersOnlyProbes_IsLeft) {
   ASSERT_TRUE(GetsReach("2"));
-  // The answer waits for the probe, which the client sends when the answer is late.
-  nodes_[1].get_key.Then([&late = nodes_[1]](auto*, const auto&, v1::GetKeyResponse* answer) {
-    EXPECT_TRUE(late.probe.Await(late.probe.requests().size() + 1));
-    answer->mutable_entry()->set_version("late");
-    return grpc::Status::OK;
-  });
-  ASSERT_TRUE(GetsReach("late"));
-  EXPECT_EQ(Get(), "1");
+  nodes_[1].get_key.Always(
+      [](grpc::ServerContext* context, auto...) { return HangUntilCancelled(context); });
+  const size_t before = nodes_[1].get_key.requests().size();
+  for (int i = 0; i < 10; ++i) EXPECT_EQ(Get(), "1");
+  EXPECT_LE(nodes_[1].get_key.requests().size(), before + 1);
+}
+
+// A node gives this answer to a caller that is confined to a prefix.
+TEST_F(KeyLeadersTest, UnservedCommit_CastsNoDoubtOnItsNode) {
+  v1::TxnResponse written;
+  written.add_entries()->set_version("plain");
+  for (FakeNode& node : nodes_) {
+    node.commit.Always([](auto...) { return grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""); });
+    SetAnswer(node.txn, written);
+  }
+  ASSERT_TRUE(Reaches("hinted", [this] {
+    const size_t before = nodes_[1].commit.requests().size();
+    EXPECT_EQ(Put(), "plain");
+    return nodes_[1].commit.requests().size() > before ? "hinted" : "";
+  }));
+  const auto count_probes = [this] {
+    return nodes_[0].probe.requests().size() + nodes_[1].probe.requests().size();
+  };
+  const size_t before = count_probes();
+  for (int i = 0; i < kManyCalls; ++i) ASSERT_EQ(Put(), "plain");
+  // A busy machine makes some calls late.
+  EXPECT_LT(count_probes() - before, kManyCalls / 2);
 }
 
 TEST_F(KeyLeadersTest, CallerThatMayNotDescribe_AsksOnceAndGoesOn) {

@@ -17,7 +17,8 @@ namespace {
 // Bounds the shift below. After six doublings an attempt time is longer than any usual call.
 constexpr int kDoublingsMax = 6;
 // The other nodes forward to a silent leader until they have elected a new one. So for kHurryTime
-// after a silence, an attempt that may be forwarded gets only kHurriedAttempt.
+// after a silence, an attempt that may be forwarded gets only kHurriedAttempt. So does a hinted one,
+// which must leave a failed leader before that election.
 constexpr Duration kHurryTime = std::chrono::seconds(10);
 constexpr Duration kHurriedAttempt = std::chrono::milliseconds(500);
 // The timeout of one leader check, and the longest time for which its pass counts.
@@ -100,7 +101,6 @@ void CallFlow::ExpectAnswer(MonoTime due) {
   timer_ = core_.loop.RunAfter(due + ChannelPool::kProbeAfter - core_.loop.Now(),
                                [self = shared_from_this()] {
                                  self->ExpectAnswer(self->core_.loop.Now());
-                                 if (self->hinted_) self->core_.key_leaders.Doubt(self->address_);
                                  self->ProbeNode();
                                });
 }
@@ -189,9 +189,9 @@ void CallFlow::OnConnected(NodeStubs* node) {
   state_ = State::kSending;
   ++attempts_;
   sent_at_ = core_.loop.Now();
-  hurried_ = settings_.partition.has_value() &&
-             core_.pool.silence_at() + kHurryTime > core_.loop.Now() &&
-             address_ != core_.cache.LeaderAddress(*settings_.partition);
+  hurried_ = hinted_ || (settings_.partition.has_value() &&
+                         core_.pool.silence_at() + kHurryTime > core_.loop.Now() &&
+                         address_ != core_.cache.LeaderAddress(*settings_.partition));
   ExpectAnswer(core_.loop.Now());
   Send(*node);
 }
@@ -320,8 +320,9 @@ void CallFlow::Conclude(const Error* error) {
 
 void CallFlow::LearnFrom(const Error& error) {
   if (error.origin == Error::Origin::kNotSent) return;
-  // The node is not at fault.
-  if (cancelled_ || error.reason == v1::ERROR_REASON_CREDENTIAL_EXPIRED ||
+  // The node is not at fault. UNIMPLEMENTED is its answer to each Commit of a tenant.
+  if (cancelled_ || error.code == google::rpc::UNIMPLEMENTED ||
+      error.reason == v1::ERROR_REASON_CREDENTIAL_EXPIRED ||
       error.reason == v1::ERROR_REASON_MEMBER_EXPIRED) {
     return;
   }

@@ -38,8 +38,6 @@ namespace quorum::client {
 inline constexpr size_t kTransferBytesMin = 64 << 10;
 // A transfer waits so long for its next message. 4 MiB take about half of that at 0.5 Mbit/s.
 inline constexpr Duration kTransferPatience = std::chrono::seconds(120);
-// A leader that is cut off holds an attempt for all its time, while the others elect a successor.
-inline constexpr Duration kHintedTimeMax = std::chrono::milliseconds(750);
 
 struct CallSettings {
   CallKind kind = CallKind::kRead;
@@ -127,7 +125,6 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
 
   // True from Cancel on.
   bool cancelled() const { return cancelled_; }
-  bool hinted() const { return hinted_; }
 
   ClientCore& core() { return core_; }
   const CallSettings& settings() const { return settings_; }
@@ -181,7 +178,7 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   int timeouts_ = 0;
   // Attempts that the client has ended, because no answer came.
   int lost_attempts_ = 0;
-  // The current attempt may be forwarded to a node that has just become silent, so it is short.
+  // The current attempt is hinted, or may be forwarded to a silent node, so it is short.
   bool hurried_ = false;
   bool transfers_ = settings_.transfers;
   // The transfer has left a silent node.

@@ -47,7 +47,7 @@ class KeyLeaders {
   // Counts a call, and returns the address of a ready connection to its leader. Empty: the call
   // goes as if there were no hints.
   std::string Hint(const CalledKey& called);
-  // A hinted attempt is late or has failed, so the node may be silent or cut off.
+  // A hinted attempt has failed, so the node may be silent or cut off.
   void Doubt(const std::string& address);
 
  private:

@@ -60,8 +60,7 @@ class UnaryCall : public CallFlow {
       // The server gets a little less time than the deadline, so that its own answer still arrives.
       // That answer tells more than a time-out does.
       const Duration answer_time = std::min<Duration>(time_max / 10, std::chrono::seconds(1));
-      const Duration node_time = time_max - answer_time;
-      steps_.set_timeout(&request_, hinted() ? std::min(node_time, kHintedTimeMax) : node_time);
+      steps_.set_timeout(&request_, time_max - answer_time);
     }
     if (answered_) earlier_response_ = std::move(response_);
     response_.Clear();

@@ -117,6 +117,9 @@ class Attempts:
         """Gives the next attempt less time."""
         self._short_seconds = seconds
 
+    def drop_hint(self) -> None:
+        self.hint, self._short_seconds = 0, None
+
     @property
     def shortened(self) -> bool:
         return self._short_seconds is not None

@@ -109,7 +109,8 @@ class Committer:
             if entries := await self.write_stamped(txn, attempts, _lease_ttl(txn)):
                 return entries
             # A Txn takes no hint, because a follower can repeat it if the leader dies.
-            attempts.may_repeat, attempts.hint = False, 0
+            attempts.drop_hint()
+            attempts.may_repeat = False
             return await self._nodes.call(TXN, txn, attempts, lambda answer: written(txn, answer))
         except RefusedError as error:
             raise conflict(error) if error.reason == "CONDITION_FAILED" else error from None

@@ -20,7 +20,7 @@ from ._attempts import Attempts, Kind, is_node_failure, is_retryable
 from ._credentials import Credentials
 from ._errors import Failure, closed
 from ._fork import check_process
-from ._link import DESCRIBE_CLUSTER, LATE_SECONDS, Answer, Link, Method
+from ._link import DESCRIBE_CLUSTER, Answer, Link, Method
 from ._links import Links
 from ._v1.admin_pb2 import DescribeClusterRequest
 from ._v1.commit_pb2 import CommitRequest
@@ -39,8 +39,8 @@ _FAILURES_TO_WARN = 8
 _WARNING_INTERVAL_SECONDS = 10.0
 _LEADERS_MAX = 65_536
 _HINT_PAUSE_SECONDS = 10.0
-# A leader that is cut off holds a call for all its time, while the others elect a successor.
-_HINTED_ATTEMPT_SECONDS = 0.75
+# A call must leave a failed leader before the others have replaced it.
+_HINTED_ATTEMPT_SECONDS = 0.5
 # The search for a node that reaches the controller asks so many nodes, for so long each.
 _REACH_TRIES = 3
 _REACH_SECONDS = 2.0
@@ -161,12 +161,11 @@ class Nodes:
         """Makes one attempt. With a `place`, it prefers the leader of that partition."""
         hinted = self._to_hinted(attempts.hint)
         link = hinted or await self.route(place, attempts)
-        seconds = attempts.attempt_seconds()
         if hinted:
-            seconds = min(seconds, _HINTED_ATTEMPT_SECONDS)
+            attempts.shorten(_HINTED_ATTEMPT_SECONDS)
         try:
             with self.using(link), self._testing(hinted) if hinted else contextlib.nullcontext():
-                self.complete(request, seconds)
+                self.complete(request, attempts.attempt_seconds())
                 attempts.sending = True
                 stays = attempts.patience.stays or not attempts.may_repeat
                 return unpack(await link.unary(method, request, attempts.wait_seconds(), stays))
@@ -249,19 +248,12 @@ class Nodes:
     def _testing(self, hinted: Link) -> Iterator[None]:
         """Suspends the hints of a node that may be silent or cut off, so that it gets no more than
         its share of the calls."""
-
-        def suspend() -> None:
-            self._unhinted_until[hinted.node_id] = time.monotonic() + _HINT_PAUSE_SECONDS
-
-        timer = asyncio.get_running_loop().call_later(LATE_SECONDS, suspend)
         try:
             yield
         except (Failure, asyncio.CancelledError) as error:
             if not isinstance(error, Failure) or is_retryable(error):
-                suspend()
+                self._unhinted_until[hinted.node_id] = time.monotonic() + _HINT_PAUSE_SECONDS
             raise
-        finally:
-            timer.cancel()
 
     async def _find(self) -> bool:
         self._current = None

@@ -24,7 +24,7 @@ class WithHints(TwoNodes):
 
     def setUp(self) -> None:
         super().setUp()
-        for name in ("_nodes.LATE", "_nodes._HINT_PAUSE", "_key_leaders.ATTEMPT",
+        for name in ("_nodes._HINTED_ATTEMPT", "_nodes._HINT_PAUSE", "_key_leaders.ATTEMPT",
                      "_key_leaders._INTERVAL", "_key_leaders._FAILED_INTERVAL"):
             self.set(f"{name}_SECONDS", 10 * WAIT)
         self.set("_key_leaders._CALLS_PER_DESCRIPTION", 5)
@@ -132,27 +132,27 @@ class OutageTest(WithHints):
         self.assertEqual((retry.producer, retry.retry), (lost.producer, True))
         self.assertEqual(self.get(), [1])
 
-    def test_a_late_call_keeps_the_next_ones_from_a_leader_that_is_cut_off(self) -> None:
+    def test_a_hinted_attempt_leaves_a_leader_that_answers_only_probes(self) -> None:
         self.never_silent()
         self.learn()
-        self.set("_nodes.LATE_SECONDS", 0.05)
-        self.second.gets.append(hold := Hold())
-        late = self.pool.submit(self.kv.get, KEY)
-        self.assertTrue(hold.reached.wait(WAIT))
-        self.set("_nodes.LATE_SECONDS", 10 * WAIT)
-        until("calls avoid the leader", lambda: self.get() == [1])
-        self.assertFalse(late.done())
+        self.set("_attempts.ATTEMPT_SECONDS", 10 * WAIT)
+        self.set("_nodes._HINTED_ATTEMPT_SECONDS", 0.5)
+        self.second.gets.append(Hold())
+        self.kv.get(KEY)
+        self.assertEqual(self.get(), [1])
 
     def test_only_a_hinted_attempt_has_a_short_timeout(self) -> None:
         self.never_silent()
         self.learn()
+        self.set("_attempts.ATTEMPT_SECONDS", WAIT)
+        self.set("_nodes._HINTED_ATTEMPT_SECONDS", WAIT / 2)
         self.second.writes += [fail("UNIMPLEMENTED"),
                                fail("DEADLINE_EXCEEDED", "REQUEST_TIMED_OUT")]
         self.kv.put(KEY, "without a stamp")
         self.kv.put(KEY, "v")
         (_, hinted), (plain, retry) = self.second.write_requests, self.first.write_requests
         seconds = [one.timeout.seconds for one in (plain, hinted.txn, retry.txn)]
-        self.assertEqual([one > 1 for one in seconds], [True, False, True])
+        self.assertEqual([one > WAIT / 2 for one in seconds], [True, False, True])
 
     def test_a_caller_that_gives_up_early_leaves_the_leader_too(self) -> None:
         async def give_up() -> None:

@@ -2,6 +2,8 @@ package io.quorum.client;
 
 import static io.quorum.client.ScriptedKeys.start;
 import static io.quorum.client.ScriptedKeys.written;
+import static java.util.Objects.requireNonNull;
+import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -117,9 +119,6 @@ class KeyLeadersTest {
   @Test
   void onlyHintedAttemptHasShortTimeout() throws Exception {
     connect();
-    Held held = holdAtLeader();
-    held.attempt.reply(ABSENT);
-    assertEquals(0, held.attempt.request().getTimeout().getSeconds());
     awaitCallAt(
         LEADER,
         () -> {
@@ -134,20 +133,19 @@ class KeyLeadersTest {
           assertNotEquals(0, txn.request().getTimeout().getSeconds());
           return commit.node();
         });
+    Held held = holdAtLeader();
+    held.attempt.reply(ABSENT);
+    assertEquals(0, held.attempt.request().getTimeout().getSeconds());
   }
 
   @Test
-  void lateLeaderLosesLaterCallsButKeepsItsAttempt() throws Exception {
+  void hintedAttemptLeavesLeaderThatAnswersOnlyProbes() throws Exception {
     connect();
     Held held = holdAtLeader();
-    // The probe shows that the client has found the attempt late. The node answers it.
-    int probes = node(LEADER).probes.get();
-    while (node(LEADER).probes.get() < probes + 2) {
-      Thread.sleep(10);
-    }
+    // The deadline lies a second behind the client's own limit.
+    assertTrue(requireNonNull(held.attempt.deadline()).timeRemaining(SECONDS) < 2);
+    expectRetryAtEntry(held);
     expectGetsAt(1, 3, kv);
-    held.attempt.reply(ABSENT);
-    assertEquals(Optional.empty(), held.call.get());
   }
 
   @Test

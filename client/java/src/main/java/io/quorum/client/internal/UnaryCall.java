@@ -7,9 +7,6 @@ import org.jspecify.annotations.Nullable;
 
 /** A call with all its attempts. A subclass builds and reads messages. */
 abstract class UnaryCall<Q, R> {
-  // A leader that is cut off holds an attempt for all its time, while the others elect a successor.
-  private static final long HINTED_MS = 750;
-
   private final Cluster cluster;
   private final MethodDescriptor<Q, R> method;
   private final Retry retry;
@@ -159,7 +156,7 @@ abstract class UnaryCall<Q, R> {
     key = null;
     cluster.route(
         Math.max(leaderId, hint),
-        connection -> send(connection, leaderId, connection.nodeId == hint),
+        connection -> send(connection, leaderId, hint != 0 && connection.nodeId == hint),
         this::onAttemptFailed);
   }
 
@@ -169,7 +166,8 @@ abstract class UnaryCall<Q, R> {
     }
     hintedNode = hinted ? connection.nodeId : 0;
     boolean forwarded = leaderId >= 0 && connection.nodeId != leaderId;
-    long limitMs = Math.min(retry.attemptMs(forwarded), deadline - Time.now());
+    long attemptMs = hinted ? retry.hurry() : retry.attemptMs(forwarded);
+    long limitMs = Math.min(attemptMs, deadline - Time.now());
     Consumer<Failure> onFailed =
         failure -> {
           if (failure.isRetryable()) {
@@ -188,10 +186,8 @@ abstract class UnaryCall<Q, R> {
             onAnswer.accept(answer);
           }
         };
-    long nodeMs = hintedNode != 0 ? Math.min(limitMs, HINTED_MS) : limitMs;
-    Q request = request(cluster.id(), Time.nodeTimeout(nodeMs));
+    Q request = request(cluster.id(), Time.nodeTimeout(limitMs));
     attempt = Call.unary(connection, method, request, limitMs, onAnswered, onFailed);
-    attempt.watchdog.whenLate(this::doubtHint);
     attempt.expect(dueMs(), limitMs);
   }
 

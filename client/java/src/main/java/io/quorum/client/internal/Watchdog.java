@@ -12,7 +12,6 @@ final class Watchdog {
   private final Connection connection;
   private final Consumer<Failure> onAbort;
   private final EventLoop.Timer timer;
-  private Runnable afterLate = () -> {};
   private long probeAt;
   private long expiresAt;
   private long patienceMs;
@@ -39,11 +38,6 @@ final class Watchdog {
     expiresAt = Time.now() + limitMs;
     patienceMs = Math.max(limitMs, Call.LATE_MS + Connection.SILENCE_MS);
     arm();
-  }
-
-  /** Runs a task whenever the call causes a probe. */
-  void whenLate(Runnable task) {
-    afterLate = task;
   }
 
   void expectNothing() {
@@ -84,7 +78,6 @@ final class Watchdog {
     }
     if (now >= probeAt) {
       probeAt = now + Call.LATE_MS;
-      afterLate.run();
       connection.suspect();
     }
     arm();
