@@ -100,18 +100,22 @@ func (kv *KV) List(ctx context.Context, prefix string) ([]KeyEntry, error) {
 	request := &pb.ListRequest{ClusterId: kv.client.clusterID, Topic: kv.topic, Binary: true,
 		Partition: kv.options.Partition, StaleOk: kv.options.StaleOK,
 		PrefixKind: &pb.ListRequest_BinaryPrefix{BinaryPrefix: []byte(prefix)}}
-	var entries []KeyEntry
+	var pages [][]KeyEntry
+	codec := &listCodec{}
+	list := func(
+		ctx context.Context, request *pb.ListRequest, options ...grpc.CallOption,
+	) (*pb.ListResponse, error) {
+		return kv.client.keys.List(ctx, request, append(options, grpc.ForceCodecV2(codec))...)
+	}
 	for more := true; more; more = request.PageToken != "" {
-		page, failure := readKeys(
-			ctx, kv.client, routeOptions{}, kv.client.keys.List, request, &request.Timeout)
+		page, failure := readKeys(ctx, kv.client, routeOptions{}, list, request, &request.Timeout)
 		if failure != nil {
 			return nil, failure.during("list the keys of " + kv.topic)
 		}
-		for _, entry := range page.Entries {
-			entries = append(entries, keyEntryOf(entry))
-		}
+		pages = append(pages, codec.entries)
 		request.PageToken, request.TopicId = page.NextPageToken, page.TopicId
 	}
+	entries := slices.Concat(pages...)
 	slices.SortFunc(entries, func(a, b KeyEntry) int { return strings.Compare(a.Key, b.Key) })
 	return entries, nil
 }

@@ -27,16 +27,19 @@ const (
 	tagRecord   = 11<<3 | bytesType
 )
 
-type tailCodec struct{}
-
-var withTailCodec = grpc.ForceCodecV2(tailCodec{})
+// plainRequests is the half of a codec that leaves the requests to protobuf.
+type plainRequests struct{}
 
 // Name is empty, so that the content type stays "application/grpc".
-func (tailCodec) Name() string { return "" }
+func (plainRequests) Name() string { return "" }
 
-func (tailCodec) Marshal(request any) (mem.BufferSlice, error) {
+func (plainRequests) Marshal(request any) (mem.BufferSlice, error) {
 	return encoding.GetCodecV2(protocodec.Name).Marshal(request)
 }
+
+type tailCodec struct{ plainRequests }
+
+var withTailCodec = grpc.ForceCodecV2(tailCodec{})
 
 func (tailCodec) Unmarshal(pieces mem.BufferSlice, to any) error {
 	buffer := pieces.MaterializeToBuffer(mem.DefaultBufferPool())
