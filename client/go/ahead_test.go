@@ -292,7 +292,7 @@ func TestFollowersNeedCreditAndAPause(t *testing.T) {
 }
 
 func TestANearLeaderGetsOnlyFullFollowers(t *testing.T) {
-	windowTest(t, false, &ProducerOptions{BatchBytes: 16}, func(s *windowScene) {
+	windowTest(t, false, &ProducerOptions{BatchBytes: 10}, func(s *windowScene) {
 		s.writer.Send(s.Context(), value("a"))
 		s.arrive("a")
 		s.send("bcde")
@@ -301,7 +301,7 @@ func TestANearLeaderGetsOnlyFullFollowers(t *testing.T) {
 }
 
 func TestALeaderWithManyRequestsGetsOnlyFullFollowers(t *testing.T) {
-	windowTest(t, false, &ProducerOptions{BatchBytes: 16}, func(s *windowScene) {
+	windowTest(t, false, &ProducerOptions{BatchBytes: 10}, func(s *windowScene) {
 		s.writer.buffer.client.gatherers.Range(func(_, one any) bool {
 			g := one.(*gatherer)
 			g.mutex.Lock()

@@ -86,7 +86,7 @@ func (w *Writer) take() *flight {
 		cancel()
 	}
 	if len(w.queue) == 0 {
-		w.queue, w.running = nil, false
+		w.queue, w.block, w.running = nil, nil, false
 		return nil
 	}
 	return &flight{appends: w.popBatch()}
@@ -97,7 +97,7 @@ func (w *Writer) popBatch() []*Pending {
 	for _, p := range w.queue {
 		bytes, records = bytes+p.bytes, records+p.count
 		full := bytes > w.buffer.options.BatchBytes || records > batchRecordsMax
-		if count > 0 && (full || p.apart || w.queue[0].apart) {
+		if count > 0 && (full || p.beginsBatch || p.apart || w.queue[0].apart) {
 			break
 		}
 		count++
@@ -139,14 +139,20 @@ func (w *Writer) stampFlight(f *flight, id int64, epoch int32, sequence int64) {
 	f.sentAt = time.Now()
 }
 
-// joinRecords also moves each append's records into the result, so that they take memory only once.
+// joinRecords copies nothing if the records are neighbours in a block. Otherwise it also moves each
+// append's records into the result, so that they take memory only once.
 func joinRecords(appends []*Pending) []byte {
-	if len(appends) == 1 {
-		return appends[0].records
+	parts := [][]byte{appends[0].records}
+	for _, p := range appends[1:] {
+		last := &parts[len(parts)-1]
+		if behind := (*last)[len(*last):cap(*last)]; len(behind) > 0 && &behind[0] == &p.records[0] {
+			*last = (*last)[:len(*last)+len(p.records)]
+		} else {
+			parts = append(parts, p.records)
+		}
 	}
-	parts := make([][]byte, len(appends))
-	for i, p := range appends {
-		parts[i] = p.records
+	if len(parts) == 1 {
+		return parts[0]
 	}
 	joined := bytes.Join(parts, nil)
 	rest := joined

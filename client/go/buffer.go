@@ -32,7 +32,7 @@ type Pending struct {
 	offset, epoch int64
 	failure       *Error
 
-	// The encoded records, their number, and an upper limit of their size in a request.
+	// The encoded records, their number, and their size.
 	records      []byte
 	count, bytes int
 	deadline     time.Time
@@ -45,8 +45,8 @@ type Pending struct {
 	awaited atomic.Bool
 	// Whether Flush must report a failure.
 	async bool
-	// Whether it needs a batch of its own.
-	apart bool
+	// Whether it needs a batch of its own, and whether it is the first of a block.
+	apart, beginsBatch bool
 }
 
 // appendCondition has the fields of AppendRequest.

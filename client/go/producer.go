@@ -141,7 +141,7 @@ func (p *Producer) writerOf(record Record) *Writer {
 	if len(p.writer(p.turn).queue) == 0 || p.turnBytes >= p.buffer.options.BatchBytes {
 		p.turn, p.turnBytes = (p.turn+1)%p.partitions, 0
 	}
-	p.turnBytes += len(record.Value) + recordFraming
+	p.turnBytes += fieldSize(record.encodedSize())
 	return p.writer(p.turn)
 }
 

@@ -194,7 +194,7 @@ func (g *gate) block(t *testing.T, w *Writer) *Pending {
 func TestAppendsGatherAndABadOneFailsAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, ctx := newGate(t), patience(t)
-		p := must(g.client.Producer(ctx, "t", &ProducerOptions{BatchBytes: 24}))
+		p := must(g.client.Producer(ctx, "t", &ProducerOptions{BatchBytes: 15}))
 		g.block(t, p.Partition(0))
 		var sent []*Pending
 		reused := []byte{0}
@@ -208,6 +208,27 @@ func TestAppendsGatherAndABadOneFailsAlone(t *testing.T) {
 		if c := must(sent[2].Wait(ctx)); c.Offset != 3 || c.Next.Offset != 4 {
 			t.Errorf("got %v", c)
 		}
+	})
+}
+
+func TestAnAppendThatIsWithdrawnFromABlockIsNotSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, ctx := newGate(t), patience(t)
+		p := must(g.client.Producer(ctx, "t", &ProducerOptions{BatchBytes: 15}))
+		w := p.Partition(0)
+		g.block(t, w)
+		for _, letter := range "abcd-efg-hi" {
+			if record := value(string(letter)); letter != '-' {
+				w.Send(ctx, record)
+			} else {
+				brief, cancel := context.WithTimeout(ctx, time.Millisecond)
+				expectError(t, errorIn(w.Append(brief, record)), ErrRefused)
+				cancel()
+			}
+		}
+		close(g.opened)
+		expectError(t, p.Flush(ctx), nil)
+		g.batches.expect(t, "1/0/0 first", "1/0/1 abc", "1/0/4 de", "1/0/6 fg", "1/0/8 hi")
 	})
 }
 

@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	// The most bytes that a batch adds to the encoding of a record.
-	recordFraming = 5
 	// gRPC would refuse a larger request without the promise that nothing was appended.
 	appendBytesMax = messageBytesMax - 4<<10
 )
@@ -47,7 +45,9 @@ type Writer struct {
 	// The buffer's mutex guards these.
 	queue      []*Pending
 	queueBytes int
-	window     window
+	// The records of the newest appends, while a full batch waits before them.
+	block  []byte
+	window window
 	// Whether a goroutine works on the queue.
 	running bool
 	// The answer to all later appends; nil while the writer works.
@@ -116,7 +116,7 @@ func (w *Writer) Delete(ctx context.Context, key string) (Committed, error) {
 func (w *Writer) enqueue(ctx context.Context, p *Pending, records []Record) *Pending {
 	b := w.buffer
 	p.writer, p.deadline = w, time.Now().Add(b.options.Timeout)
-	failure := p.fill(records)
+	failure := p.measure(records)
 	if failure == nil {
 		failure = b.reserve(ctx, p)
 	}
@@ -139,6 +139,7 @@ func (w *Writer) enqueue(ctx context.Context, p *Pending, records []Record) *Pen
 		}
 		return p
 	}
+	w.encode(p, records)
 	b.addOpen(p)
 	w.queue, w.queueBytes = append(w.queue, p), w.queueBytes+p.bytes
 	w.sendAhead()
@@ -167,8 +168,8 @@ func (w *Writer) awaitEarlier(ctx context.Context) *Error {
 	return nil
 }
 
-// fill refuses records that would spoil a whole request. The node judges all others.
-func (p *Pending) fill(records []Record) *Error {
+// measure refuses records that would spoil a whole request. The node judges all others.
+func (p *Pending) measure(records []Record) *Error {
 	if len(records) == 0 {
 		return invalid("an append needs a record")
 	}
@@ -176,16 +177,31 @@ func (p *Pending) fill(records []Record) *Error {
 		if slices.ContainsFunc(record.Headers, func(h Header) bool { return !utf8.ValidString(h.Name) }) {
 			return invalid("a header name is not UTF-8")
 		}
-		if p.bytes += record.encodedSize() + recordFraming; p.bytes > appendBytesMax {
+		if p.bytes += fieldSize(record.encodedSize()); p.bytes > appendBytesMax {
 			return &Error{Code: codes.InvalidArgument, Reason: "RECORD_TOO_LARGE",
 				Message: "the append exceeds the 16 MiB request limit"}
 		}
 	}
-	p.count, p.records = len(records), make([]byte, 0, p.bytes)
-	for i := range records {
-		p.records = records[i].appendTo(p.records)
-	}
+	p.count = len(records)
 	return nil
+}
+
+// encode copies the records. Behind a full batch, they go into a block that becomes a batch without
+// another copy. A writer that keeps up has no block, because that would stay mostly empty. The
+// caller holds the mutex.
+func (w *Writer) encode(p *Pending, records []Record) {
+	if cap(w.block)-len(w.block) < p.bytes {
+		size := p.bytes
+		if batchBytes := w.buffer.options.BatchBytes; w.queueBytes >= batchBytes {
+			size, p.beginsBatch = batchBytes, true
+		}
+		w.block = make([]byte, 0, max(size, p.bytes))
+	}
+	start := len(w.block)
+	for i := range records {
+		w.block = records[i].appendTo(w.block)
+	}
+	p.records = w.block[start:]
 }
 
 // finish waits for the outcome. If the context ends, it takes the append back if it still can.
