@@ -17,8 +17,8 @@ namespace {
 // Bounds the shift below. After six doublings an attempt time is longer than any usual call.
 constexpr int kDoublingsMax = 6;
 // The other nodes forward to a silent leader until they have elected a new one. So for kHurryTime
-// after a silence, an attempt that may be forwarded gets only kHurriedAttempt. So does a hinted one,
-// which must leave a failed leader before that election.
+// after a silence, an attempt that may be forwarded gets only kHurriedAttempt. So does a hinted
+// one, which must leave a failed leader before that election.
 constexpr Duration kHurryTime = std::chrono::seconds(10);
 constexpr Duration kHurriedAttempt = std::chrono::milliseconds(500);
 // The timeout of one leader check, and the longest time for which its pass counts.
