@@ -34,15 +34,18 @@ const (
 
 // noteResult learns from the end of a call or stream.
 func (p *pool) noteResult(l *link, r *route, err error) {
+	avoidance := avoidanceTime
 	if r.hinted && err != nil && errorOf(status.Convert(err)).retryable() {
 		// The node may be silent or cut off, and must not get more than its share.
 		p.unhintedUntil[r.hint] = time.Now().Add(hintPause)
+		// It may also have merely missed the short timeout.
+		avoidance = hintPause
 	}
 	if err == nil {
 		delete(p.avoidedUntil, l.node)
 	} else if context.Cause(r.ctx) == errLate || status.Code(err) == codes.DeadlineExceeded ||
 		Reason(err) == "LEADER_NOT_AVAILABLE" || Reason(err) == "REPLICA_BEHIND" {
-		p.avoidedUntil[l.node] = time.Now().Add(avoidanceTime)
+		p.avoidedUntil[l.node] = time.Now().Add(avoidance)
 	}
 }
 

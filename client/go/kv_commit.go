@@ -77,6 +77,8 @@ type stampSlots struct {
 	shortageAt atomic.Pointer[time.Time]
 	// When Commit was last answered with UNIMPLEMENTED, or nil.
 	unservedAt atomic.Pointer[time.Time]
+	// Whether a Commit has succeeded.
+	served atomic.Bool
 
 	mutex sync.Mutex
 	// Each with its next counter as the epoch. The last one is taken first, so that few stay in use.
@@ -218,6 +220,10 @@ func (w *keyWrite) commit(ctx context.Context, ttl time.Duration) (*pb.TxnRespon
 	slots, _ := w.client.stampSlots.LoadOrStore(
 		w.request.Txn.Topic, &stampSlots{busy: make(busySlots, stampSlotsMax)})
 	w.slots, w.timeout = slots.(*stampSlots), keyAttemptTimeout
+	if !w.slots.served.Load() {
+		// A tenant's Commit that a failed leader leaves in doubt would rule out the plain Txn.
+		w.route.hint = 0
+	}
 	if at := w.slots.unservedAt.Load(); at != nil && time.Since(*at) < unservedTime {
 		w.unstampable = true
 		// A caller sees this error only if the context has ended.
@@ -312,6 +318,7 @@ func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) 
 	w.timeout = nextKeyTimeout(w.timeout, failure)
 	if entries := answer.GetEntries(); len(entries) > 0 {
 		topic.written.Store(entries[0].GetPartition(), entries[0])
+		w.slots.served.Store(true)
 	}
 	switch {
 	case failure == nil || failure.Is(errConditionFailed):

@@ -18,6 +18,9 @@ const (
 	descriptionInterval = time.Second
 	// The wait after a failed description, and the time for which a node loses its hints.
 	hintPause = 10 * time.Second
+	// A call must leave a failed leader before the others replace it. The node gets only half of this
+	// time, so that its answer arrives even if it is slow or far.
+	hintedWait = 700 * time.Millisecond
 )
 
 // keyLeaders has the last description of a topic.
@@ -73,12 +76,12 @@ func (l *keyLeaders) describe(c *Client, topic string) {
 }
 
 // attemptTimes returns the request's timeout and the client's wait for the next attempt of a
-// repeatable call. A hinted attempt must leave a failed leader before the others have replaced it.
+// repeatable call.
 func (p *pool) attemptTimes(hint int32, usual time.Duration) (*durationpb.Duration, time.Duration) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	if p.findHinted(hint) != nil {
-		return durationpb.New(electionAttemptTimeout * 9 / 10), electionAttemptTimeout
+		return durationpb.New(hintedWait / 2), hintedWait
 	}
 	return durationpb.New(usual), usual + answerGrace
 }

@@ -145,13 +145,24 @@ func TestAFailedLeaderGetsOnlyItsShareOnceACallHasLeftIt(t *testing.T) {
 				_, get := c.hinted()
 				fail(c.node(1))
 				with := delayed(get)
-				// 50 calls start before the first one leaves, which precedes an election at 750 ms.
-				if len(with) > len(without)+50 || slices.Max(with) > 600*time.Millisecond {
+				// 70 calls start before the first one leaves, which precedes an election at 750 ms.
+				if len(with) > len(without)+70 || slices.Max(with) >= 750*time.Millisecond {
 					t.Errorf("with a hint, the waits were %v, and without one %v", with, without)
 				}
 			})
 		})
 	}
+}
+
+func TestALeaderThatWasSlowOnceGetsItsHintsBackAfterThePause(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		_, get := c.hinted()
+		c.node(1).cut.Store(true)
+		must(0, get())
+		c.node(1).cut.Store(false)
+		time.Sleep(hintPause + time.Second)
+		expectEqual(t, c.nodesOf(9, get), "[1]")
+	})
 }
 
 func TestAnImpatientCallerLeavesASilentLeader(t *testing.T) {
@@ -238,9 +249,16 @@ func TestOnlyARepeatableAttemptLeavesACutOffLeaderEarly(t *testing.T) {
 		kv.client.nodes.mutex.Lock()
 		kv.client.nodes.links[0].node = 1
 		kv.client.nodes.mutex.Unlock()
-		done := inBackground(func() error { return kv.Delete(t.Context(), "k", nil) })
+		remove := func() error { return kv.Delete(t.Context(), "k", nil) }
+		// The caller may be a tenant until a Commit has succeeded.
+		done := inBackground(remove)
 		call := <-calls
-		expectEqual(t, call.request.(*pb.CommitRequest).Txn.Timeout.AsDuration(), 450*time.Millisecond)
+		expectEqual(t, call.request.(*pb.CommitRequest).Txn.Timeout.AsDuration(), keyAttemptTimeout)
+		call.answer(commitDone)
+		expectError(t, <-done, nil)
+		done = inBackground(remove)
+		call = <-calls
+		expectEqual(t, call.request.(*pb.CommitRequest).Txn.Timeout.AsDuration(), hintedWait/2)
 		call.answer(status.Error(codes.Unimplemented, ""))
 		call = <-calls
 		expectEqual(t, call.request.(*pb.TxnRequest).Timeout.AsDuration(), defaultTimeout/2)

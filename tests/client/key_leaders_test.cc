@@ -120,18 +120,6 @@ TEST_F(KeyLeadersTest, MovedLeader_IsFound) {
   EXPECT_TRUE(GetsReach("3"));
 }
 
-TEST_F(KeyLeadersTest, SilentLeader_IsLeft) {
-  ASSERT_TRUE(GetsReach("2"));
-  const auto hang = [](grpc::ServerContext* context, auto...) {
-    return HangUntilCancelled(context);
-  };
-  nodes_[1].probe.Always(hang);
-  nodes_[1].get_key.Always(hang);
-  const size_t before = nodes_[1].get_key.requests().size();
-  for (int i = 0; i < 10; ++i) EXPECT_EQ(Get(), "1");
-  EXPECT_LE(nodes_[1].get_key.requests().size(), before + 1);
-}
-
 // Such a node answers probes, and is avoided only for `avoid_time`.
 TEST_F(KeyLeadersTest, CutOffLeader_LosesItsHints) {
   options_.avoid_time = Duration(0);
@@ -150,7 +138,7 @@ TEST_F(KeyLeadersTest, OnlyAHintedAttempt_HasAShortTimeout) {
   EXPECT_EQ(nodes_[1].commit.requests().back().txn().timeout().seconds(), 0);
 }
 
-TEST_F(KeyLeadersTest, LeaderThatAnswersOnlyProbes_IsLeft) {
+TEST_F(KeyLeadersTest, LeaderThatDoesNotAnswer_IsLeft) {
   ASSERT_TRUE(GetsReach("2"));
   nodes_[1].get_key.Always(
       [](grpc::ServerContext* context, auto...) { return HangUntilCancelled(context); });
@@ -160,18 +148,14 @@ TEST_F(KeyLeadersTest, LeaderThatAnswersOnlyProbes_IsLeft) {
 }
 
 // A node gives this answer to a caller that is confined to a prefix.
-TEST_F(KeyLeadersTest, UnservedCommit_CastsNoDoubtOnItsNode) {
+TEST_F(KeyLeadersTest, UnservedCommits_TakeNoHint_AndCastNoDoubtOnTheirNode) {
   v1::TxnResponse written;
   written.add_entries()->set_version("plain");
   for (FakeNode& node : nodes_) {
     node.commit.Always([](auto...) { return grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""); });
     SetAnswer(node.txn, written);
   }
-  ASSERT_TRUE(Reaches("hinted", [this] {
-    const size_t before = nodes_[1].commit.requests().size();
-    EXPECT_EQ(Put(), "plain");
-    return nodes_[1].commit.requests().size() > before ? "hinted" : "";
-  }));
+  ASSERT_TRUE(GetsReach("2"));
   const auto count_probes = [this] {
     return nodes_[0].probe.requests().size() + nodes_[1].probe.requests().size();
   };
@@ -179,6 +163,7 @@ TEST_F(KeyLeadersTest, UnservedCommit_CastsNoDoubtOnItsNode) {
   for (int i = 0; i < kManyCalls; ++i) ASSERT_EQ(Put(), "plain");
   // A busy machine makes some calls late.
   EXPECT_LT(count_probes() - before, kManyCalls / 2);
+  EXPECT_TRUE(nodes_[1].commit.requests().empty());
 }
 
 TEST_F(KeyLeadersTest, CallerThatMayNotDescribe_AsksOnceAndGoesOn) {

@@ -17,10 +17,11 @@ namespace {
 // Bounds the shift below. After six doublings an attempt time is longer than any usual call.
 constexpr int kDoublingsMax = 6;
 // The other nodes forward to a silent leader until they have elected a new one. So for kHurryTime
-// after a silence, an attempt that may be forwarded gets only kHurriedAttempt. So does a hinted
-// one, which must leave a failed leader before that election.
+// after a silence, an attempt that may be forwarded gets only kHurriedAttempt.
 constexpr Duration kHurryTime = std::chrono::seconds(10);
 constexpr Duration kHurriedAttempt = std::chrono::milliseconds(500);
+// A call must leave a hinted leader that has failed before the others replace it.
+constexpr Duration kHintedAttempt = std::chrono::milliseconds(700);
 // The timeout of one leader check, and the longest time for which its pass counts.
 constexpr Duration kLeaderCheckTime = std::chrono::seconds(1);
 constexpr Duration kLeaderCheckPause = std::chrono::milliseconds(50);
@@ -289,7 +290,7 @@ std::optional<Duration> CallFlow::DelayAfter(const Error& error) {
 
 Duration CallFlow::AttemptTime() const {
   const Duration time = std::min(core_.options.attempt_timeout, settings_.attempt_time_max);
-  if (hurried_) return std::min(time, kHurriedAttempt);
+  if (hurried_) return std::min(time, hinted_ ? kHintedAttempt : kHurriedAttempt);
   return time * (1 << std::min(timeouts_, kDoublingsMax));
 }
 

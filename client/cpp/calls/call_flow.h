@@ -125,6 +125,7 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
 
   // True from Cancel on.
   bool cancelled() const { return cancelled_; }
+  bool hinted() const { return hinted_; }
 
   ClientCore& core() { return core_; }
   const CallSettings& settings() const { return settings_; }

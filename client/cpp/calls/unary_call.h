@@ -58,8 +58,9 @@ class UnaryCall : public CallFlow {
     context_->set_deadline(TimeSpan(std::max(time_max, transfer_time)));
     if (steps_.set_timeout) {
       // The server gets a little less time than the deadline, so that its own answer still arrives.
-      // That answer tells more than a time-out does.
-      const Duration answer_time = std::min<Duration>(time_max / 10, std::chrono::seconds(1));
+      // That answer tells more than a time-out does. A hinted attempt is short, so it needs more.
+      const Duration answer_time =
+          std::min<Duration>(time_max / (hinted() ? 2 : 10), std::chrono::seconds(1));
       steps_.set_timeout(&request_, time_max - answer_time);
     }
     if (answered_) earlier_response_ = std::move(response_);

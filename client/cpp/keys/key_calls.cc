@@ -282,7 +282,8 @@ std::optional<Result<v1::TxnResponse>> KeyCalls::Commit(const v1::TxnRequest& tx
     request.set_committed_epoch(earlier.leader_epoch());
     CallSettings settings = limit.Rest(CallKind::kIdempotent);
     settings.attempt_time_max = limit.step_max;
-    settings.key = key;
+    // A tenant's Commit that a failed leader leaves in doubt would rule out the plain Txn.
+    if (HasCommitted()) settings.key = key;
     bool retried = false;
     const auto result = CallCommit(core_, std::move(request), std::move(settings), &retried);
     if (!retried && result.ok() && result.value().duplicate()) return Outcome(StampWasStored());
@@ -314,6 +315,11 @@ v1::KeyEntry KeyCalls::FindLastWrite(const v1::TxnRequest& txn) {
   const uint32_t partition = PartitionOfTxn(txn, is_known ? known_->partition_count : 1);
   const auto found = written_.find({txn.topic_id(), partition});
   return found == written_.end() ? v1::KeyEntry() : found->second;
+}
+
+bool KeyCalls::HasCommitted() {
+  MutexLock lock(&mutex_);
+  return !written_.empty();
 }
 
 void KeyCalls::NoteWrite(uint64_t topic_id, const v1::TxnResponse& response) {

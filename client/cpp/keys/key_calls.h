@@ -112,6 +112,7 @@ class KeyCalls {
                                                 const std::optional<CalledKey>& key);
   // No attempt can lie below an earlier write, so a full producer table can still judge a retry.
   v1::KeyEntry FindLastWrite(const v1::TxnRequest& txn);
+  bool HasCommitted();
   void NoteWrite(uint64_t topic_id, const v1::TxnResponse& response);
   Result<v1::TxnResponse> SendOnce(v1::TxnRequest request, const TimeLimit& limit);
 

@@ -104,7 +104,9 @@ class Committer:
         attempts = attempts or Attempts(Kind.IDEMPOTENT, self._timeout)
         attempts.patience.transfer = size > REQUEST_BYTES_SMALL
         partition = txn.partition if txn.HasField("partition") else None
-        attempts.hint = self.leaders.hint(partition, _first_key(txn))
+        # A tenant's Commit that a failed leader leaves in doubt would rule out the plain Txn.
+        if self._known and self._known.written:
+            attempts.hint = self.leaders.hint(partition, _first_key(txn))
         try:
             if entries := await self.write_stamped(txn, attempts, _lease_ttl(txn)):
                 return entries

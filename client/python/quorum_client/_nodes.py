@@ -39,8 +39,9 @@ _FAILURES_TO_WARN = 8
 _WARNING_INTERVAL_SECONDS = 10.0
 _LEADERS_MAX = 65_536
 _HINT_PAUSE_SECONDS = 10.0
-# A call must leave a failed leader before the others have replaced it.
-_HINTED_ATTEMPT_SECONDS = 0.5
+# A call must leave a failed leader before the others replace it. The node gets only half of this
+# time, so that its answer arrives even if it is slow or far.
+_HINTED_ATTEMPT_SECONDS = 0.7
 # The search for a node that reaches the controller asks so many nodes, for so long each.
 _REACH_TRIES = 3
 _REACH_SECONDS = 2.0
@@ -165,7 +166,7 @@ class Nodes:
             attempts.shorten(_HINTED_ATTEMPT_SECONDS)
         try:
             with self.using(link), self._testing(hinted) if hinted else contextlib.nullcontext():
-                self.complete(request, attempts.attempt_seconds())
+                self.complete(request, attempts.attempt_seconds() / (2 if hinted else 1))
                 attempts.sending = True
                 stays = attempts.patience.stays or not attempts.may_repeat
                 return unpack(await link.unary(method, request, attempts.wait_seconds(), stays))

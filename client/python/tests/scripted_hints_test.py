@@ -52,11 +52,16 @@ class WithHints(TwoNodes):
         self.kv = self.client.kv("t")
         until("the leader gets a call", lambda: self.get() == [2])
 
+    def learn_for_writes(self) -> None:
+        self.learn()
+        self.kv.put(KEYS[0], "v")
+        self.first.write_requests.clear()
+
 
 class SteadyTest(WithHints):
     def test_gets_and_writes_go_to_the_leader_but_stale_reads_do_not(self) -> None:
         self.never_silent()
-        self.learn()
+        self.learn_for_writes()
         kv, pinned = self.kv, self.client.kv("t", partition=1)
         self.assertEqual([self.get(KEYS[partition]) for partition in range(3)], [[1], [2], [1]])
         for call in (lambda: kv.put(KEY, "v"), lambda: kv.delete(KEY), lambda: pinned.get(KEYS[0]),
@@ -66,10 +71,17 @@ class SteadyTest(WithHints):
 
     def test_a_write_without_a_stamp_takes_no_hint(self) -> None:
         self.never_silent()
-        self.learn()
+        self.learn_for_writes()
         self.second.writes.append(fail("UNIMPLEMENTED"))
         self.assertEqual(self.reached_by(lambda: self.kv.put(KEY, "v")), [1, 2])
         self.assertEqual(self.get(), [2])
+
+    def test_the_writes_of_a_tenant_take_no_hint(self) -> None:
+        self.never_silent()
+        self.learn()
+        for _ in range(2):
+            self.first.writes.append(fail("UNIMPLEMENTED"))
+            self.assertEqual(self.reached_by(lambda: self.kv.put(KEY, "v")), [1])
 
     def test_the_hint_follows_the_partitioner_of_the_topic(self) -> None:
         self.never_silent()
@@ -123,7 +135,7 @@ class SteadyTest(WithHints):
 
 class OutageTest(WithHints):
     def test_a_call_leaves_a_silent_leader(self) -> None:
-        self.learn()
+        self.learn_for_writes()
         self.second.writes.append(Hold())
         self.second.describes += [Hold() for _ in range(9)]
         with self.assertLogs("quorum_client", "WARNING"):
@@ -136,14 +148,14 @@ class OutageTest(WithHints):
         self.never_silent()
         self.learn()
         self.set("_attempts.ATTEMPT_SECONDS", 10 * WAIT)
-        self.set("_nodes._HINTED_ATTEMPT_SECONDS", 0.5)
+        self.set("_nodes._HINTED_ATTEMPT_SECONDS", 0.7)
         self.second.gets.append(Hold())
         self.kv.get(KEY)
         self.assertEqual(self.get(), [1])
 
     def test_only_a_hinted_attempt_has_a_short_timeout(self) -> None:
         self.never_silent()
-        self.learn()
+        self.learn_for_writes()
         self.set("_attempts.ATTEMPT_SECONDS", WAIT)
         self.set("_nodes._HINTED_ATTEMPT_SECONDS", WAIT / 2)
         self.second.writes += [fail("UNIMPLEMENTED"),
@@ -169,7 +181,7 @@ class OutageTest(WithHints):
 
     def test_only_a_retriable_failure_suspends_the_hint_and_only_for_a_while(self) -> None:
         self.never_silent()
-        self.learn()
+        self.learn_for_writes()
         self.second.writes.append(refuse("CONDITION_FAILED", "ABORTED"))
         self.assertRaises(ConflictError, self.kv.put, KEY, "v", if_absent=True)
         self.set("_nodes._HINT_PAUSE_SECONDS", 1)

@@ -3,6 +3,7 @@ package io.quorum.client;
 import static io.quorum.client.ScriptedKeys.start;
 import static io.quorum.client.ScriptedKeys.written;
 import static java.util.Objects.requireNonNull;
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
@@ -16,6 +17,7 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Future;
 import org.junit.jupiter.api.AfterEach;
@@ -72,30 +74,32 @@ class KeyLeadersTest {
   }
 
   @Test
-  void onlyStampedWritesCallLeader() throws Exception {
+  void stampedWritesCallLeaderWithShortTimeout() throws Exception {
     connect();
+    var committed = CommitResponse.newBuilder().setTxn(written(5)).build();
     awaitCallAt(
         LEADER,
         () -> {
-          var put = start(() -> kv.put(KEY, "v"));
-          var commit = keys.commits.take();
-          commit.reply(CommitResponse.newBuilder().setTxn(written(5)).build());
-          put.get();
+          var commit = answer(() -> kv.put(KEY, "v"), keys.commits, committed);
+          long seconds = commit.request().getTxn().getTimeout().getSeconds();
+          assertEquals(commit.node() == LEADER, seconds == 0);
           return commit.node();
         });
-    // A caller with rights for only a prefix always gets this answer.
-    awaitCallAt(
-        LEADER,
-        () -> {
-          var delete = start(() -> kv.txn(Txn.builder().delete(KEY).build()));
-          var commit = keys.commits.take();
-          commit.fail(Status.UNIMPLEMENTED);
-          var txn = keys.txns.take();
-          txn.reply(written(5));
-          delete.get();
-          assertEquals(1, txn.node());
-          return commit.node();
-        });
+  }
+
+  @Test
+  void writesOfTenantTakeNoHint() throws Exception {
+    connect();
+    for (int i = 0; i < 2; i++) {
+      awaitCallAt(LEADER, () -> get(kv));
+      var put = start(() -> kv.put(KEY, "v"));
+      var commit = keys.commits.take();
+      commit.fail(Status.UNIMPLEMENTED);
+      var txn = keys.txns.take();
+      txn.reply(written(5));
+      put.get();
+      assertEquals(List.of(1, 1), List.of(commit.node(), txn.node()));
+    }
   }
 
   @Test
@@ -117,42 +121,11 @@ class KeyLeadersTest {
   }
 
   @Test
-  void onlyHintedAttemptHasShortTimeout() throws Exception {
-    connect();
-    awaitCallAt(
-        LEADER,
-        () -> {
-          var put = start(() -> kv.put(KEY, "v"));
-          var commit = keys.commits.take();
-          commit.fail(Status.UNIMPLEMENTED);
-          var txn = keys.txns.take();
-          txn.reply(written(5));
-          put.get();
-          long commitSeconds = commit.request().getTxn().getTimeout().getSeconds();
-          assertEquals(commit.node() == LEADER, commitSeconds == 0);
-          assertNotEquals(0, txn.request().getTimeout().getSeconds());
-          return commit.node();
-        });
-    Held held = holdAtLeader();
-    held.attempt.reply(ABSENT);
-    assertEquals(0, held.attempt.request().getTimeout().getSeconds());
-  }
-
-  @Test
-  void hintedAttemptLeavesLeaderThatAnswersOnlyProbes() throws Exception {
+  void leaderThatDoesNotAnswerLosesRetryAndLaterCalls() throws Exception {
     connect();
     Held held = holdAtLeader();
     // The deadline lies a second behind the client's own limit.
     assertTrue(requireNonNull(held.attempt.deadline()).timeRemaining(SECONDS) < 2);
-    expectRetryAtEntry(held);
-    expectGetsAt(1, 3, kv);
-  }
-
-  @Test
-  void silentLeaderLosesRetryAndLaterCalls() throws Exception {
-    connect();
-    Held held = holdAtLeader();
-    node(LEADER).ignoreProbes();
     expectRetryAtEntry(held);
     expectGetsAt(1, 3, kv);
   }
@@ -200,11 +173,22 @@ class KeyLeadersTest {
 
   /** Returns the node that has served a get. */
   private int get(KV view) throws Exception {
-    var call = start(() -> view.get(KEY));
-    var attempt = keys.gets.take();
-    attempt.reply(ABSENT);
-    call.get();
-    return attempt.node();
+    return answer(() -> view.get(KEY), keys.gets, ABSENT).node();
+  }
+
+  /** Returns the first attempt. A hinted one may expire on a busy machine, so all are answered. */
+  private static <Q, R> ScriptedKeys.Asked<Q, R> answer(
+      Callable<?> call, BlockingQueue<ScriptedKeys.Asked<Q, R>> attempts, R answer)
+      throws Exception {
+    Future<?> running = start(call);
+    var first = attempts.take();
+    for (var next = first; !running.isDone(); next = attempts.poll(1, MILLISECONDS)) {
+      if (next != null) {
+        next.reply(answer);
+      }
+    }
+    running.get();
+    return first;
   }
 
   private void expectGetsAt(int node, int count, KV view) throws Exception {

@@ -166,7 +166,9 @@ final class KeyWriter {
       long attemptMs = Math.min(Retry.firstAttemptMs(deadline - Time.now()), attemptMsMax);
       var write = new KeyWrite.Stamped(cluster, pinned, attemptMs, stamp, topic.lastWrite(txn));
       try {
-        TxnResponse answer = await(write, key, deadline).getTxn();
+        // A tenant's Commit that a failed leader leaves in doubt would rule out the plain Txn.
+        var hinted = topic.written().isEmpty() ? null : key;
+        TxnResponse answer = await(write, hinted, deadline).getTxn();
         if (answer.getEntriesCount() > 0) {
           topic.written().put(answer.getEntries(0).getPartition(), answer.getEntries(0));
         }

@@ -61,14 +61,8 @@ final class Retry {
 
   /** Returns the time limit of the next attempt. */
   long attemptMs(boolean forwarded) {
-    hurried = false;
-    return forwarded && cluster.mayBeElecting() ? hurry() : attemptMs;
-  }
-
-  /** The same for an attempt that must not wait for a failed leader until others replace it. */
-  long hurry() {
-    hurried = true;
-    return FORWARDED_ATTEMPT_MS;
+    hurried = forwarded && cluster.mayBeElecting();
+    return hurried ? FORWARDED_ATTEMPT_MS : attemptMs;
   }
 
   /** Returns the failure since the last success, if any. */

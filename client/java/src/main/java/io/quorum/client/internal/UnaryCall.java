@@ -7,6 +7,10 @@ import org.jspecify.annotations.Nullable;
 
 /** A call with all its attempts. A subclass builds and reads messages. */
 abstract class UnaryCall<Q, R> {
+  // A call must leave a failed leader before the others replace it. The node gets only half of this
+  // time, so that its answer arrives even if it is slow or far.
+  private static final long HINTED_MS = 700;
+
   private final Cluster cluster;
   private final MethodDescriptor<Q, R> method;
   private final Retry retry;
@@ -166,7 +170,7 @@ abstract class UnaryCall<Q, R> {
     }
     hintedNode = hinted ? connection.nodeId : 0;
     boolean forwarded = leaderId >= 0 && connection.nodeId != leaderId;
-    long attemptMs = hinted ? retry.hurry() : retry.attemptMs(forwarded);
+    long attemptMs = hinted ? HINTED_MS : retry.attemptMs(forwarded);
     long limitMs = Math.min(attemptMs, deadline - Time.now());
     Consumer<Failure> onFailed =
         failure -> {
@@ -186,7 +190,7 @@ abstract class UnaryCall<Q, R> {
             onAnswer.accept(answer);
           }
         };
-    Q request = request(cluster.id(), Time.nodeTimeout(limitMs));
+    Q request = request(cluster.id(), Time.nodeTimeout(hinted ? limitMs / 2 : limitMs));
     attempt = Call.unary(connection, method, request, limitMs, onAnswered, onFailed);
     attempt.expect(dueMs(), limitMs);
   }
