@@ -214,10 +214,10 @@ func TestAppendsGatherAndABadOneFailsAlone(t *testing.T) {
 func TestAnAppendThatIsWithdrawnFromABlockIsNotSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, ctx := newGate(t), patience(t)
-		p := must(g.client.Producer(ctx, "t", &ProducerOptions{BatchBytes: 15}))
+		p := must(g.client.Producer(ctx, "t", &ProducerOptions{BatchBytes: 40}))
 		w := p.Partition(0)
 		g.block(t, w)
-		for _, letter := range "abcd-efg-hi" {
+		for _, letter := range "abcdefghij-klmnopq-rs" {
 			if record := value(string(letter)); letter != '-' {
 				w.Send(ctx, record)
 			} else {
@@ -228,7 +228,7 @@ func TestAnAppendThatIsWithdrawnFromABlockIsNotSent(t *testing.T) {
 		}
 		close(g.opened)
 		expectError(t, p.Flush(ctx), nil)
-		g.batches.expect(t, "1/0/0 first", "1/0/1 abc", "1/0/4 de", "1/0/6 fg", "1/0/8 hi")
+		g.batches.expect(t, "1/0/0 first", "1/0/1 abcdefgh", "1/0/9 ijklmno", "1/0/16 pqrs")
 	})
 }
 

@@ -45,7 +45,7 @@ type Writer struct {
 	// The buffer's mutex guards these.
 	queue      []*Pending
 	queueBytes int
-	// The records of the newest appends, while a full batch waits before them.
+	// The free part of the newest block of records.
 	block  []byte
 	window window
 	// Whether a goroutine works on the queue.
@@ -187,21 +187,21 @@ func (p *Pending) measure(records []Record) *Error {
 }
 
 // encode copies the records. Behind a full batch, they go into a block that becomes a batch without
-// another copy. A writer that keeps up has no block, because that would stay mostly empty. The
-// caller holds the mutex.
+// another copy. Neither a writer that keeps up nor a large append begins a block, because much of
+// it would stay empty. The caller holds the mutex.
 func (w *Writer) encode(p *Pending, records []Record) {
-	if cap(w.block)-len(w.block) < p.bytes {
-		size := p.bytes
-		if batchBytes := w.buffer.options.BatchBytes; w.queueBytes >= batchBytes {
-			size, p.beginsBatch = batchBytes, true
-		}
-		w.block = make([]byte, 0, max(size, p.bytes))
+	batchBytes := w.buffer.options.BatchBytes
+	if len(w.block) < p.bytes && w.queueBytes+p.bytes > batchBytes && p.bytes <= batchBytes/8 {
+		w.block, p.beginsBatch = make([]byte, batchBytes), true
 	}
-	start := len(w.block)
+	if len(w.block) >= p.bytes {
+		p.records, w.block = w.block[:0], w.block[p.bytes:]
+	} else {
+		p.records = make([]byte, 0, p.bytes)
+	}
 	for i := range records {
-		w.block = records[i].appendTo(w.block)
+		p.records = records[i].appendTo(p.records)
 	}
-	p.records = w.block[start:]
 }
 
 // finish waits for the outcome. If the context ends, it takes the append back if it still can.
