@@ -211,7 +211,7 @@ func TestAppendsGatherAndABadOneFailsAlone(t *testing.T) {
 	})
 }
 
-func TestAnAppendThatIsWithdrawnFromABlockIsNotSent(t *testing.T) {
+func TestAnAppendThatIsWithdrawnAmidABlockIsNotSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, ctx := newGate(t), patience(t)
 		p := must(g.client.Producer(ctx, "t", &ProducerOptions{BatchBytes: 40}))
@@ -228,7 +228,25 @@ func TestAnAppendThatIsWithdrawnFromABlockIsNotSent(t *testing.T) {
 		}
 		close(g.opened)
 		expectError(t, p.Flush(ctx), nil)
-		g.batches.expect(t, "1/0/0 first", "1/0/1 abcdefgh", "1/0/9 ijklmno", "1/0/16 pqrs")
+		g.batches.expect(t, "1/0/0 first", "1/0/1 abcdefgh", "1/0/9 ijklmnop", "1/0/17 qrs")
+	})
+}
+
+func TestWithdrawnAppendsLeaveNoMemoryBehindQueuedSends(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, ctx := newGate(t), patience(t)
+		p := must(g.client.Producer(ctx, "t", &ProducerOptions{BatchBytes: 1000}))
+		w := p.Partition(0)
+		g.block(t, w)
+		w.Send(ctx, Record{Value: make([]byte, 1000)})
+		w.Send(ctx, value("a"))
+		free := len(w.block)
+		brief, cancel := context.WithTimeout(ctx, time.Millisecond)
+		defer cancel()
+		expectError(t, errorIn(w.Append(brief, value("b"))), ErrRefused)
+		expectEqual(t, len(w.block), free)
+		close(g.opened)
+		expectError(t, p.Flush(ctx), nil)
 	})
 }
 

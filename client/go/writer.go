@@ -188,13 +188,15 @@ func (p *Pending) measure(records []Record) *Error {
 
 // encode copies the records. Behind a full batch, they go into a block that becomes a batch without
 // another copy. Neither a writer that keeps up nor a large append begins a block, because much of
-// it would stay empty. The caller holds the mutex.
+// it would stay empty. A blocking append uses none, because it may be withdrawn, and its bytes would
+// stay. The caller holds the mutex.
 func (w *Writer) encode(p *Pending, records []Record) {
 	batchBytes := w.buffer.options.BatchBytes
-	if len(w.block) < p.bytes && w.queueBytes+p.bytes > batchBytes && p.bytes <= batchBytes/8 {
+	backlog := p.async && w.queueBytes+p.bytes > batchBytes
+	if backlog && len(w.block) < p.bytes && p.bytes <= batchBytes/8 {
 		w.block, p.beginsBatch = make([]byte, batchBytes), true
 	}
-	if len(w.block) >= p.bytes {
+	if p.async && len(w.block) >= p.bytes {
 		p.records, w.block = w.block[:0], w.block[p.bytes:]
 	} else {
 		p.records = make([]byte, 0, p.bytes)
