@@ -124,11 +124,12 @@ func (kv *KV) List(ctx context.Context, prefix string) ([]KeyEntry, error) {
 const keyAttemptTimeout = 2 * time.Second
 
 // nextKeyTimeout doubles a timeout that has expired at a node, so that slow work can finish.
-func nextKeyTimeout(last time.Duration, failure *Error) time.Duration {
+// A hinted attempt has sent less than the usual one.
+func nextKeyTimeout(usual time.Duration, sent *durationpb.Duration, failure *Error) time.Duration {
 	if failure != nil && failure.Code == codes.DeadlineExceeded && failure.Reason != "" {
-		return min(2*last, transferTimeout)
+		return max(usual, min(2*sent.AsDuration(), transferTimeout))
 	}
-	return last
+	return usual
 }
 
 // readKeys repeats a read. It sets the request's field `timeout` for each attempt.
@@ -142,7 +143,7 @@ func readKeys[Request, Answer any](
 		var wait time.Duration
 		*timeout, wait = c.nodes.attemptTimes(w.hint, limit)
 		answer, failure, again := invokeOnce(ctx, c, &w, wait, call, request)
-		limit = nextKeyTimeout(limit, failure)
+		limit = nextKeyTimeout(limit, *timeout, failure)
 		return answer, failure, again
 	})
 }

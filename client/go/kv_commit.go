@@ -315,7 +315,7 @@ func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) 
 	}
 	w.attempts++
 	answer, failure, again := w.sendOnce(ctx, limit, w.call)
-	w.timeout = nextKeyTimeout(w.timeout, failure)
+	w.timeout = nextKeyTimeout(w.timeout, txn.Timeout, failure)
 	if entries := answer.GetEntries(); len(entries) > 0 {
 		topic.written.Store(entries[0].GetPartition(), entries[0])
 		w.slots.served.Store(true)

@@ -154,6 +154,36 @@ func TestAFailedLeaderGetsOnlyItsShareOnceACallHasLeftIt(t *testing.T) {
 	}
 }
 
+func TestTheAttemptAfterAHintedOneHasTheUsualTime(t *testing.T) {
+	for name, fail := range map[string]func(*fakeNode){
+		"silent":  (*fakeNode).freeze,
+		"cut off": func(n *fakeNode) { n.cut.Store(true) },
+		"slow": func(n *fakeNode) {
+			n.keyFailure.Store(new(refusal(codes.DeadlineExceeded, "REQUEST_TIMED_OUT")))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			clusterTest(t, func(t *testing.T, c *fakeCluster) {
+				var times []string
+				_, get := c.hinted(grpc.WithChainUnaryInterceptor(func(
+					ctx context.Context, method string, request, answer any, channel *grpc.ClientConn,
+					invoke grpc.UnaryInvoker, options ...grpc.CallOption,
+				) error {
+					if get, ok := request.(*pb.GetKeyRequest); ok {
+						deadline, _ := ctx.Deadline()
+						times = append(times, fmt.Sprint(get.Timeout.AsDuration(), time.Until(deadline)))
+					}
+					return invoke(ctx, method, request, answer, channel, options...)
+				}))
+				times = nil
+				fail(c.node(1))
+				must(0, get())
+				expectEqual(t, fmt.Sprint(times), "[350ms 700ms 2s 3s]")
+			})
+		})
+	}
+}
+
 func TestALeaderThatWasSlowOnceGetsItsHintsBackAfterThePause(t *testing.T) {
 	clusterTest(t, func(t *testing.T, c *fakeCluster) {
 		_, get := c.hinted()

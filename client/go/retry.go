@@ -123,8 +123,12 @@ func invokeOnce[Request, Answer any](
 	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
 	options ...grpc.CallOption,
 ) (_ *Answer, _ *Error, again bool) {
-	// A short attempt during an election says nothing about the link.
-	hurried := limit == electionAttemptTimeout && !w.pace.transfer
+	if limit == hintedWait {
+		// A retry by gRPC would give the next node only the rest of this time, and so cast doubt on it.
+		options = append(options, grpc.MaxRetryRPCBufferSize(0))
+	}
+	// A short attempt, during an election or by a hint, says nothing about the link.
+	hurried := (limit == electionAttemptTimeout || limit == hintedWait) && !w.pace.transfer
 	if !hurried {
 		limit = w.pace.limit(limit)
 	}

@@ -217,6 +217,7 @@ class KeyLeadersTest {
   private void expectRetryAtEntry(Held held) throws Exception {
     var retry = keys.gets.take();
     assertEquals(1, retry.node());
+    assertTrue(retry.request().getTimeout().getSeconds() <= 5, "the usual time has doubled");
     retry.reply(ABSENT);
     assertEquals(Optional.empty(), held.call.get());
   }

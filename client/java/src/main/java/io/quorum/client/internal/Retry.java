@@ -13,6 +13,9 @@ final class Retry {
   private static final long ATTEMPT_MS_MAX = 35_000;
   private static final long FORWARDED_ATTEMPT_MS = 500;
   private static final long FORWARDED_BACKOFF_MS = 100;
+  // A call must leave a failed leader before the others replace it. The node gets only half of this
+  // time, so that its answer arrives even if it is slow or far.
+  private static final long HINTED_MS = 700;
   private static final long BACKOFF_MS_FIRST = 20;
   private static final long BACKOFF_MS_MAX = 1000;
   // A failover takes fewer attempts, and needs no warning.
@@ -63,6 +66,12 @@ final class Retry {
   long attemptMs(boolean forwarded) {
     hurried = forwarded && cluster.mayBeElecting();
     return hurried ? FORWARDED_ATTEMPT_MS : attemptMs;
+  }
+
+  /** Returns the time limit of a hinted attempt, whose expiry does not lengthen the next one. */
+  long hintedAttemptMs() {
+    hurried = true;
+    return HINTED_MS;
   }
 
   /** Returns the failure since the last success, if any. */

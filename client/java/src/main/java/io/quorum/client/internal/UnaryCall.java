@@ -7,10 +7,6 @@ import org.jspecify.annotations.Nullable;
 
 /** A call with all its attempts. A subclass builds and reads messages. */
 abstract class UnaryCall<Q, R> {
-  // A call must leave a failed leader before the others replace it. The node gets only half of this
-  // time, so that its answer arrives even if it is slow or far.
-  private static final long HINTED_MS = 700;
-
   private final Cluster cluster;
   private final MethodDescriptor<Q, R> method;
   private final Retry retry;
@@ -170,7 +166,7 @@ abstract class UnaryCall<Q, R> {
     }
     hintedNode = hinted ? connection.nodeId : 0;
     boolean forwarded = leaderId >= 0 && connection.nodeId != leaderId;
-    long attemptMs = hinted ? HINTED_MS : retry.attemptMs(forwarded);
+    long attemptMs = hinted ? retry.hintedAttemptMs() : retry.attemptMs(forwarded);
     long limitMs = Math.min(attemptMs, deadline - Time.now());
     Consumer<Failure> onFailed =
         failure -> {
