@@ -17,6 +17,7 @@
 #include "absl/strings/str_split.h"
 #include "service/base/system_clock.h"
 #include "tests/bench/echo.h"
+#include "tests/bench/jobs.h"
 #include "tests/bench/runs.h"
 
 DEFINE_string(system, "quorum", "quorum; for load also echo, and for gap also etcd.");
@@ -49,8 +50,8 @@ namespace quorum::bench {
 namespace {
 
 constexpr char kUsage[] =
-    "usage: quorum_bench (load | tails | relayed | fsync | idle | gap | echo-server) [FLAGS]; "
-    "see --help";
+    "usage: quorum_bench (load | tails | relayed | fsync | idle | gap | jobs | echo-server) "
+    "[FLAGS]; see --help";
 
 Duration Span(double seconds) { return std::chrono::nanoseconds(std::llround(seconds * 1e9)); }
 
@@ -124,6 +125,10 @@ int Main(const std::string& verb) {
     return 0;
   }
   const SystemClock clock;
+  if (verb == "jobs") {
+    ServeJobs(clock, SystemFromFlags().addresses, std::cin, std::cout);
+    return 0;
+  }
   nlohmann::json result = Run(verb, clock);
   if (result.is_null()) {
     std::cerr << kUsage << "\n";

@@ -22,7 +22,6 @@ namespace {
 
 using Callers = std::vector<std::unique_ptr<Caller>>;
 
-double SecondsOf(Duration time) { return std::chrono::duration<double>(time).count(); }
 double MillisecondsOf(uint64_t nanoseconds) { return static_cast<double>(nanoseconds) / 1e6; }
 
 Callers EchoCallers(const std::string& address, const LoadSpec& spec) {

@@ -6,6 +6,7 @@
 
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <iostream>
@@ -23,6 +24,8 @@ namespace quorum::bench {
 // Tells the driver about an event of the run. It reads the CPU time of all processes at "begin" and
 // at "end".
 inline void Announce(const std::string& event) { std::cout << event << std::endl; }
+
+inline double SecondsOf(Duration time) { return std::chrono::duration<double>(time).count(); }
 
 // The servers under test. Node N has the Nth address and the Nth of `subjects.pids`.
 struct System {

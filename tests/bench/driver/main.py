@@ -57,7 +57,7 @@ RUNS = {
     "streams": streams.streams, "groups": groups.groups, "tenants": tenants.tenants,
     "followers": followers.followers, "libraries": width.run,
 }
-# The other runs have clients of their own.
+# The other runs have clients of their own, and libraries has both.
 GENERATOR_RUNS = {"writers", "load", "pair", "kills", "many", "instructions", "syncs", "relayed",
                   "overload"}
 # The runs that measure peers, with these peers.
@@ -86,7 +86,7 @@ def _program(path: str, *folders: Path) -> Path:
 
 def _sides(options: argparse.Namespace) -> list[Programs]:
     """Builds the programs that are not given."""
-    unused = GENERATOR_RUNS.isdisjoint(options.runs)
+    unused = (GENERATOR_RUNS | {"libraries"}).isdisjoint(options.runs)
     if not options.bin:
         options.bin = Path("bazel-bin")
         _output("tools/dev/build.sh", "--config=release", "//service/server:quorumd",

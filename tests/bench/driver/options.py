@@ -143,8 +143,8 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--deadline", type=_seconds, default=2, metavar="S",
         help="that of the calls of goodput, unless the disks are slow (default %(default)s)")
     add("--libraries", type=_names(list(LIBRARIES)), default=",".join(LIBRARIES), metavar="LIST",
-        help="those of producers and libraries; without java, streams reads only in Go (default "
-             "%(default)s)")
+        help="those of producers and libraries, beside C++; without java, streams reads only in Go "
+             "(default %(default)s)")
     add("--verbs", type=_names(list(VERBS)), default=",".join(VERBS), metavar="LIST",
         help="those of libraries (default %(default)s)")
     add("--records", type=_whole(10_000, 10**8), metavar="N",

@@ -23,7 +23,7 @@ CALLERS = 16
 VERBS = {"send": "send", "wait": f"{CALLERS} waiting", "tail": "tail", "group": "group",
          "table": "table", "list": "List", "get": "Get", "put": "Put"}
 SIZES = {100: "100 bytes", 10_000: "10 KB"}
-LIBRARIES = {"go": "Go", "java": "Java", "python": "Python", "asyncio": "asyncio"}
+LIBRARIES = {"cpp": "C++", "go": "Go", "java": "Java", "python": "Python", "asyncio": "asyncio"}
 PEER_CLIENTS = {("kafka", "go"): "franz-go", ("etcd", "go"): "etcd's Go client",
                 ("kafka", "java"): "Kafka's Java client", ("kafka", "python"): "confluent-kafka"}
 PEER_VERBS = {"etcd": ("list", "get", "put"), "kafka": ("send", "tail", "group")}
@@ -54,7 +54,7 @@ def sizes_of(verb: str) -> list[int]:
 def _first_job(session: Session, verb: str, size: int, library: str) -> Job:
     scale = QUICK_SCALE if session.options.quick else 1
     if verb in ("tail", "group"):
-        count = (BACKLOG if library in ("go", "java") else PYTHON_BACKLOG)[size] // scale
+        count = (PYTHON_BACKLOG if library in ("python", "asyncio") else BACKLOG)[size] // scale
         return Job(verb, f"backlog-{size}-{count}", count, bytes=size, interval=1)
     if verb in ("table", "list"):
         return Job(verb, f"table-{size}", 1, keys=KEYS[size] // scale, bytes=size)
@@ -118,17 +118,22 @@ def _players(one: KeyCluster, commands: dict[str, list[object]]) -> dict[str, Pl
 
 
 def _chosen(session: Session) -> list[str]:
-    named = session.options.libraries
+    named = ["cpp", *session.options.libraries]
     return [one for one in LIBRARIES if ("python" if one == "asyncio" else one) in named]
 
 
 def _commands(case: Case) -> dict[str, dict[str, list[object]]]:
     """Those of each side, by library. Go's is always there, because it fills the topics."""
     session = case.session
-    trees = {side.name: libraries.tree_of(session, side) for side in case.sides}
-    return {name: {library: libraries.command(session, library, tree, name)
-                   for library in dict.fromkeys(["go", *_chosen(session)])}
-            for name, tree in trees.items()}
+    commands = {}
+    for side in case.sides:
+        tree = libraries.tree_of(session, side)
+        commands[side.name] = {library: libraries.command(session, library, tree, side.name)
+                               for library in {"go", *_chosen(session)} - {"cpp"}}
+        # The generator contains the C++ library.
+        if side.name == "quorum" or session.options.against_generator:
+            commands[side.name]["cpp"] = [side.generator, "jobs", "--addresses"]
+    return commands
 
 
 def _fill(players: dict[str, Player]) -> None:
