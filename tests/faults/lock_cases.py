@@ -222,8 +222,9 @@ def repeated_calls(scene: Scene) -> None:
         producer = log.start("produce", "producer")
         producer.tell("count")
         log.wait("it appends", lambda: len(producer.said("acked")) >= 5)
-        producer.leave()
+        # A driver that leaves abandons its last append, which may then be refused.
         scene.assertEqual(producer.said("refused"), [])
+        producer.leave()
         log.check_producer(producer)
 
         lead.counting("a")[0].leave()
