@@ -35,7 +35,8 @@ class AlarmsTest(unittest.TestCase):
         page = "docs/operations/troubleshooting.md"
         headings = re.findall(r"^#+ (.*)", (ROOT / page).read_text(), re.MULTILINE)
         for rule in alarms():
-            self.assertRegex(rule["expr"], r" (<|>|==) \d")
+            # A certificate's threshold is its own time of renewal.
+            self.assertRegex(rule["expr"], r" ((<|>|==) \d|<= time\(\))")
             self.assertGreaterEqual(seconds(rule["for"]), 60)
             self.assertIn(rule["labels"]["severity"], ("warning", "critical"))
             self.assertIn(rule["annotations"]["runbook"],
