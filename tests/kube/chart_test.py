@@ -286,6 +286,8 @@ class ChartTest(unittest.TestCase):
         page = (manual.ROOT / "docs/reference.md").read_text()
         defaults = dict(re.findall(r"(?m)^\| `(\w+\.[\w.]+)` \| `(\S+)` \|", page))
         self.assertLessEqual({"cleanup.policy", "key.leases"}, set(defaults))
+        # A default may be the value of another setting.
+        defaults = {name: defaults.get(value, value) for name, value in defaults.items()}
         keys = {"key.partitioner": "murmur2", "key.leases": "true", "history.ms": "1d",
                 "history.bytes": "64MiB"}
         tenants = {"key.partitioner": "prefix", "tenant.bytes": "8MiB",
