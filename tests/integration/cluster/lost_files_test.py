@@ -17,7 +17,8 @@ from quorumctl_case import QUORUMD
 
 TABLES, BLOBS, IMAGES = "db/*.sst", "db/*.blob", "images/*.image"
 VITAL = ("acked_floor", "db/CURRENT", "db/MANIFEST-*", TABLES)
-DISPENSABLE = ("lock", "peers", "reserve", "db/LOCK", "db/IDENTITY", "db/OPTIONS-*")
+DISPENSABLE = ("founding_nodes", "lock", "peers", "reserve", "db/LOCK", "db/IDENTITY",
+               "db/OPTIONS-*")
 
 
 class EveryKind:
