@@ -188,8 +188,8 @@ func (p *Pending) measure(records []Record) *Error {
 
 // encode copies the records. Behind a full batch, they go into a block that becomes a batch without
 // another copy. Neither a writer that keeps up nor a large append begins a block, because much of
-// it would stay empty. A blocking append uses none, because it may be withdrawn, and its bytes would
-// stay. The caller holds the mutex.
+// it would stay empty. A blocking append uses none, because it may be withdrawn, and its bytes
+// would stay. The caller holds the mutex.
 func (w *Writer) encode(p *Pending, records []Record) {
 	batchBytes := w.buffer.options.BatchBytes
 	backlog := p.async && w.queueBytes+p.bytes > batchBytes
