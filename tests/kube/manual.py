@@ -12,6 +12,9 @@ ROOT = Path(__file__).resolve().parents[2]
 PAGE = (ROOT / "deploy/README.md").read_text()
 # The values of a cluster without TLS.
 PLAIN = {"tls": {"generate": False}}
+# The values of nodes that reserve little. Two cores cannot hold the profiles of all stories.
+LITTLE = {"resources": {"requests": {"cpu": "20m", "memory": "128Mi"},
+                        "limits": {"memory": "512Mi"}}}
 
 
 @dataclasses.dataclass(frozen=True)

@@ -10,13 +10,14 @@ from story import Story
 # A pod that could become ready would let the update go on within this time.
 WATCH_SECONDS = 30
 RENDER = "deploy/render.sh deploy/kubernetes -f values.yaml"
+VALUES = {"profile": "small"} | manual.LITTLE
 
 
 def tell_new(story: Story) -> None:
     space, nodes = story.space, story.nodes
     story.await_turn()
     with story.step("apply twice"):
-        space.write_values({"profile": "small"})
+        space.write_values(VALUES)
         space.run(RENDER)
         for _ in range(2):
             space.follow("Without Helm")
@@ -40,7 +41,7 @@ def start_old_cluster(story: Story) -> None:
     space = story.space
     story.await_turn()
     with story.step("start the manifests of the last release"):
-        space.write_values({"profile": "small"})
+        space.write_values(VALUES)
         old = manual.unpack_last_release(space.folder / "old")
         space.run(f"""bash {old}/render.sh {old}/kubernetes -f values.yaml
                       kubectl apply -f {old}/kubernetes/""")
@@ -74,7 +75,7 @@ def tell_adoption(story: Story) -> None:
         space.refused(manual.blocks()[title, 0].commands, "tls.generate=false")
         space.run("kubectl apply -f old/deploy/kubernetes/")
     with story.step("upgrade with helm install"):
-        space.write_values({"profile": "small"} | manual.PLAIN)
+        space.write_values(VALUES | manual.PLAIN)
         space.follow(title)
         upgrade.check_upgraded(story)
     secure.migrate(story)

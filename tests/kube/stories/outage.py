@@ -16,11 +16,8 @@ WATCH_SECONDS = 30
 
 
 def write_values(story: Story) -> None:
-    story.space.write_values(manual.example_values() | {
-        "terminationGracePeriodSeconds": 60,
-        # The other stories need the cores that the profile would reserve.
-        "resources": {"requests": {"cpu": "20m", "memory": "128Mi"}, "limits": {"memory": "512Mi"}},
-    })
+    story.space.write_values(
+        manual.example_values() | manual.LITTLE | {"terminationGracePeriodSeconds": 60})
 
 
 def tell_plain(story: Story) -> None:

@@ -2,19 +2,16 @@
 
 import re
 
-from manual import ROOT
+from manual import LITTLE, ROOT
 from namespace import expect, wait_until
 from nodes import Nodes
 from story import Story
-
-# The production profile would take the cores that the other stories need.
-LITTLE = {"requests": {"cpu": "20m", "memory": "128Mi"}, "limits": {"memory": "512Mi"}}
 
 
 def tell(story: Story) -> None:
     space, first = story.space, story.nodes
     story.await_turn()
-    space.write_values({"resources": LITTLE})
+    space.write_values(LITTLE)
     with story.step("correct a start that has failed"):
         # The CPU limit slows the start, so that SIGTERM arrives before main() handles signals.
         space.run("helm install quorum deploy/chart -f values.yaml "

@@ -9,7 +9,7 @@ def tell(story: Story) -> None:
     space, nodes = story.space, story.nodes
     story.await_turn()
     with story.step("install the last release"):
-        space.write_values({"profile": "small", "topics": [{"name": "orders"}]})
+        space.write_values({"profile": "small", "topics": [{"name": "orders"}]} | manual.LITTLE)
         old = manual.unpack_last_release(space.folder / "old")
         space.run(f"helm install quorum {old}/chart -f values.yaml --wait --wait-for-jobs")
         nodes.await_whole(3)
