@@ -1,12 +1,14 @@
 """The producer behind both interfaces: its memory, its choice of partitions, and its end."""
 
 import asyncio
+import collections
 import copy
 import logging
 import random
 import threading
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from typing import TypeAlias
 
 import grpc
 
@@ -54,6 +56,9 @@ _RUN_BYTES_MAX = 64 << 10
 _RUN_TIMEOUT_SHARE = 0.01
 # Records without a key go to one partition until they have this size, so that they share batches.
 _TURN_BYTES = 16 << 10
+
+# The event is set when the append is the first that waits, or is taken.
+_Waiter: TypeAlias = tuple[asyncio.Event, Append]
 
 
 def _key_of(record: NewRecord) -> bytes | None:
@@ -153,8 +158,8 @@ class ProducerCore:
         self._unheard = Unheard(loop)
         self._stopped = False
         self._changed = asyncio.Event()
-        # Appends that wait for room take turns, so that they stay in order.
-        self._turn = asyncio.Lock()
+        # The turns of the waiting appends that are in the inbox, but whose callers have not run yet.
+        self._taken: set[asyncio.Event] = set()
         # Guards the members below.
         self._lock = threading.Lock()
         self._partitions: dict[str, _Partitions] = {}
@@ -162,7 +167,8 @@ class ProducerCore:
         # By topic and partition, the runs in the inbox that no other append follows.
         self._runs: dict[tuple[str, int], Run] = {}
         self._held_bytes = 0
-        self._waiting = 0
+        # Appends that wait for room take turns, so that they stay in order.
+        self._waiting: collections.deque[_Waiter] = collections.deque()
         self._closed: RefusedError | None = None
 
     def send(
@@ -247,24 +253,33 @@ class ProducerCore:
         return True
 
     async def admit(self, append: Append) -> None:
-        """Takes the append as soon as there is room, and its topic is known."""
+        """Takes the append as soon as there is room, and its topic is known, or else raises."""
+        turn = asyncio.Event()
         with self._lock:
-            self._waiting += 1
+            self._waiting.append(waiter := (turn, append))
         try:
-            await self._within_deadline(append, self._turn.acquire)
-            try:
+            if self._waiting[0] is not waiter:
+                await self._within_deadline(append, turn.wait)
+            if turn not in self._taken:
                 if append.partition is None and append.topic not in self._partitions:
                     await self._describe(append)
                 while not self.offer(append, in_turn=True):
                     await self._within_deadline(append, self._changed.wait)
-            finally:
-                self._turn.release()
+        except BaseException:
+            if turn in self._taken:
+                self._withdraw(append)
+            raise
         finally:
-            with self._lock:
-                self._waiting -= 1
+            if turn in self._taken:
+                self._taken.remove(turn)
+                self._distribute()
+            else:
+                self._leave(waiter)
 
     async def await_outcomes(self, only_sends: bool = False) -> None:
         """Waits for the earlier appends, and leaves their failure to the next `flush`."""
+        while self._taken:
+            await asyncio.sleep(0)
         self._distribute()
         ends = {one: one.last_send if only_sends else one.added for one in self._lanes.values()}
         for lane, end in ends.items():
@@ -299,7 +314,7 @@ class ProducerCore:
         cause = cause or closed("producer")
         with self._lock:
             self._closed = self._closed or cause
-        self._distribute()
+        self._distribute(at_once=True)
         tasks = [task for lane in list(self._lanes.values()) for task in lane.close(cause)]
         self._stopped = True
         self._unheard.clear()
@@ -382,6 +397,26 @@ class ProducerCore:
             self._loop.call_soon_threadsafe(self._distribute)
         self._inbox.append((partition, append))
 
+    def _leave(self, waiter: _Waiter) -> None:
+        """The first waiter takes all behind it that fit. If each took only its own append, its next
+        one would find others waiting, and so all later sends would wait too."""
+        was_first = self._waiting[0] is waiter
+        with self._lock:
+            self._waiting.remove(waiter)
+        while was_first and self._waiting:
+            turn, append = self._waiting[0]
+            turn.set()
+            if self._closed is not None or not self.offer(append, in_turn=True):
+                break
+            self._taken.add(turn)
+            with self._lock:
+                self._waiting.popleft()
+
+    def _withdraw(self, append: Append) -> None:
+        with self._lock:
+            self._inbox = [entry for entry in self._inbox if entry[1] is not append]
+        self._on_decided([append])
+
     async def _within_deadline(self, append: Append, wait: Callable[[], Awaitable[bool]]) -> None:
         try:
             async with asyncio.timeout(append.deadline - time.monotonic()):
@@ -404,7 +439,10 @@ class ProducerCore:
         with self._lock:
             self._partitions[append.topic] = _Partitions(partitioner)
 
-    def _distribute(self) -> None:
+    def _distribute(self, at_once: bool = False) -> None:
+        # A caller that has not run yet may be cancelled, and must then find its append here.
+        if self._taken and not at_once:
+            return
         with self._lock:
             inbox, self._inbox, self._runs = self._inbox, [], {}
         for partition, append in inbox:

@@ -380,6 +380,53 @@ class AsyncioTest(Scripted, unittest.IsolatedAsyncioTestCase):
         outcomes = await asyncio.gather(*await asyncio.gather(*sends))
         self.assertEqual([outcome.offset for outcome in outcomes], [0, 1, 2, 3])
 
+    async def test_senders_stop_waiting_once_a_full_buffer_has_room(self) -> None:
+        producer, numbers = self.client.producer("me", buffer_bytes_max=500_000), iter(range(200))
+
+        async def work() -> list[asyncio.Future[quorum.Committed]]:
+            return [await producer.send("t", str(next(numbers)), partition=0) for _ in range(20)]
+
+        await producer.send("t", bytes(500_000), partition=0)
+        with mock.patch.object(producer._core, "admit", wraps=producer._core.admit) as admit:
+            await asyncio.gather(*(work() for _ in range(10)))
+        await producer.flush()
+        values = [value for batch in self.node.batches() for value in batch[3]]
+        self.assertEqual(values[1:], [b"%d" % number for number in range(200)])
+        self.assertEqual(admit.call_count, 10)
+
+    async def test_a_send_that_is_cancelled_as_it_gets_room_is_not_sent(self) -> None:
+        producer = self.client.producer("me", buffer_bytes_max=100_000)
+
+        async def first() -> None:
+            future = await producer.send("t", "first", partition=0)
+            sends[1].cancel()
+            await producer.flush()
+            self.assertTrue(future.done())
+
+        await producer.send("t", bytes(100_000), partition=0)
+        sends = [asyncio.create_task(one) for one in (
+            first(), *(producer.send("t", value, partition=0) for value in ("cancelled", "last")))]
+        await asyncio.gather(sends[0], await sends[2])
+        self.assertTrue(sends[1].cancelled())
+        values = [value for batch in self.node.batches() for value in batch[3]]
+        self.assertEqual(values[1:], [b"first", b"last"])
+        self.assertEqual(producer._core._held_bytes, 0)
+
+    async def test_an_abort_decides_the_sends_that_have_just_got_room(self) -> None:
+        producer = self.client.producer(buffer_bytes_max=100_000)
+
+        async def first() -> None:
+            await producer.send("t", "first", partition=0)
+            await producer.abort()
+
+        async def second() -> None:
+            await (await producer.send("t", "second", partition=0))
+
+        await producer.send("t", bytes(100_000), partition=0)
+        with self.assertRaises(quorum.RefusedError):
+            await asyncio.wait_for(asyncio.gather(first(), second()), WAIT)
+        self.assertEqual(len(self.node.batches()), 1)
+
     async def test_batches_of_several_partitions_share_a_request(self) -> None:
         producer = self.client.producer()
         for _ in range(2):
