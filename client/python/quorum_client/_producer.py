@@ -160,6 +160,7 @@ class ProducerCore:
         self._changed = asyncio.Event()
         # The turns of the waiting appends that are in the inbox, but whose callers have not run yet.
         self._taken: set[asyncio.Event] = set()
+        self._distributions = 0
         # Guards the members below.
         self._lock = threading.Lock()
         self._partitions: dict[str, _Partitions] = {}
@@ -266,7 +267,7 @@ class ProducerCore:
                 while not self.offer(append, in_turn=True):
                     await self._within_deadline(append, self._changed.wait)
         except BaseException:
-            if turn in self._taken:
+            if turn in self._taken and not self._stopped:
                 self._withdraw(append)
             raise
         finally:
@@ -278,7 +279,8 @@ class ProducerCore:
 
     async def await_outcomes(self, only_sends: bool = False) -> None:
         """Waits for the earlier appends, and leaves their failure to the next `flush`."""
-        while self._taken:
+        distributions = self._distributions
+        while self._taken and self._distributions == distributions:
             await asyncio.sleep(0)
         self._distribute()
         ends = {one: one.last_send if only_sends else one.added for one in self._lanes.values()}
@@ -443,6 +445,7 @@ class ProducerCore:
         # A caller that has not run yet may be cancelled, and must then find its append here.
         if self._taken and not at_once:
             return
+        self._distributions += 1
         with self._lock:
             inbox, self._inbox, self._runs = self._inbox, [], {}
         for partition, append in inbox:

@@ -412,20 +412,39 @@ class AsyncioTest(Scripted, unittest.IsolatedAsyncioTestCase):
         self.assertEqual(values[1:], [b"first", b"last"])
         self.assertEqual(producer._core._held_bytes, 0)
 
+    async def test_a_flush_reports_fencing_while_senders_keep_the_buffer_full(self) -> None:
+        producer, values = self.client.producer("me", buffer_bytes_max=5000), iter(range(2000))
+        self.node.appends.append(refuse("PRODUCER_FENCED"))
+
+        async def work() -> None:
+            for value in values:
+                await producer.send("t", str(value), partition=0)
+
+        first = await producer.send("t", "first", partition=0)
+        senders = asyncio.gather(*(work() for _ in range(20)))
+        await asyncio.wait([first])
+        for _ in range(10):
+            with self.assertRaises(RefusedError):
+                await asyncio.sleep(0)
+                await producer.flush()
+        self.assertIsNotNone(next(values, None))
+        await senders
+        await producer.abort()
+
     async def test_an_abort_decides_the_sends_that_have_just_got_room(self) -> None:
         producer = self.client.producer(buffer_bytes_max=100_000)
 
         async def first() -> None:
             await producer.send("t", "first", partition=0)
+            sends[1].cancel()
             await producer.abort()
 
-        async def second() -> None:
-            await (await producer.send("t", "second", partition=0))
-
         await producer.send("t", bytes(100_000), partition=0)
-        with self.assertRaises(quorum.RefusedError):
-            await asyncio.wait_for(asyncio.gather(first(), second()), WAIT)
-        self.assertEqual(len(self.node.batches()), 1)
+        sends = [asyncio.create_task(one) for one in (
+            first(), *(producer.send("t", value, partition=0) for value in ("cancelled", "last")))]
+        with self.assertRaises(RefusedError):
+            await asyncio.wait_for(await sends[2], WAIT)
+        self.assertEqual((len(self.node.batches()), producer._core._held_bytes), (1, 0))
 
     async def test_batches_of_several_partitions_share_a_request(self) -> None:
         producer = self.client.producer()
