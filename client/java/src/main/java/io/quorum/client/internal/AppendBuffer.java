@@ -27,6 +27,7 @@ final class AppendBuffer {
   /** A write without an outcome. The buffer's lock guards its links. */
   static class Entry {
     private final long memory;
+    // 0 until the entry is admitted.
     private long number;
     private Entry older = this;
     private Entry newer = this;
@@ -68,8 +69,9 @@ final class AppendBuffer {
     try {
       if (mayWait && !(waiting.isEmpty() && fits(append))) {
         awaitRoom(append);
+      } else {
+        link(append);
       }
-      link(append);
     } finally {
       lock.unlock();
     }
@@ -291,7 +293,10 @@ final class AppendBuffer {
   private void awaitRoom(Append append) {
     waiting.add(append);
     try {
-      while (closed == null && !(append.equals(waiting.peek()) && fits(append))) {
+      for (admitWaiters(); !isAdmitted(append); admitWaiters()) {
+        if (closed != null) {
+          throw closed.toRefusal();
+        }
         long leftMs = append.deadline - Time.now();
         if (leftMs <= 0) {
           throw Failure.local(Status.Code.DEADLINE_EXCEEDED, "", "the buffer stayed full")
@@ -302,11 +307,30 @@ final class AppendBuffer {
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw Failure.interrupted().toRefusal();
+      if (!isAdmitted(append)) {
+        throw Failure.interrupted().toRefusal();
+      }
     } finally {
-      waiting.remove(append);
+      if (!isAdmitted(append)) {
+        waiting.remove(append);
+        room.signalAll();
+      }
+    }
+  }
+
+  /**
+   * If each waiter admitted only its own append, its next one would find others waiting, and so all
+   * later sends would wait too.
+   */
+  private void admitWaiters() {
+    while (closed == null && !waiting.isEmpty() && fits(waiting.element())) {
+      link(waiting.remove());
       room.signalAll();
     }
+  }
+
+  private static boolean isAdmitted(Entry entry) {
+    return entry.number != 0;
   }
 
   private boolean fits(Entry entry) {

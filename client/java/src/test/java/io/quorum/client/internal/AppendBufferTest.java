@@ -5,6 +5,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import org.junit.jupiter.api.Test;
 
 /** No waiter depends on further releases, which a slow callback would hold up. */
@@ -20,6 +22,27 @@ class AppendBufferTest {
     sender.join();
     open.add(late);
     assertEquals(open, buffer.open());
+  }
+
+  @Test
+  void firstWaiterAdmitsAllThatFit() throws Exception {
+    Append large = new Append(List.of(), 1_000_000, null, false, Time.NEVER, decided -> {});
+    buffer.admit(large, true);
+    var seen = new ConcurrentLinkedQueue<Integer>();
+    var senders = new ArrayList<Thread>();
+    for (int i = 0; i < 50; i++) {
+      senders.add(
+          awaitBlocked(
+              () -> {
+                buffer.admit(append(), true);
+                seen.add(buffer.open().size());
+              }));
+    }
+    buffer.release(large);
+    for (Thread sender : senders) {
+      sender.join();
+    }
+    assertEquals(Set.of(50), Set.copyOf(seen));
   }
 
   @Test
