@@ -11,7 +11,7 @@ import time
 import urllib.error
 import urllib.request
 
-from locks import Package, ToolchainError
+from locks import Package, ToolchainError, is_conda
 
 _ATTEMPTS = 3
 _SILENCE_SECONDS_MAX = 180
@@ -38,7 +38,7 @@ class Progress:
             print("\r\x1b[K", end="", file=sys.stderr, flush=True)
 
 
-def _fetch_once(url: str, target: pathlib.Path) -> str:
+def fetch_once(url: str, target: pathlib.Path) -> str:
     """Returns the digest. Errors of the network are URLError, and those of the disk are not."""
     digest = hashlib.sha256()
     request = urllib.request.Request(url, headers={"User-Agent": "quorum-dev"})
@@ -55,22 +55,23 @@ def _fetch_once(url: str, target: pathlib.Path) -> str:
 
 def _fetch(channel: str, package: Package, target: pathlib.Path, environment: str) -> None:
     partial = target.with_name(target.name + ".partial")
-    problem = ""
+    problem, from_conda = "", is_conda(package.name)
+    mirror = "conda-forge in CONDA_CHANNEL_ALIAS" if from_conda else "Go's modules in GOPROXY"
     for _ in range(_ATTEMPTS):
         try:
-            if _fetch_once(f"{channel}/{package.path}", partial) == package.sha256:
+            if fetch_once(f"{channel}/{package.path}", partial) == package.sha256:
                 partial.rename(target)
                 return
             problem = (f"{package.file_name} does not have the SHA-256 of {environment}.lock. "
                        "A proxy or a mirror may have changed it; try another network")
         except urllib.error.URLError as error:
-            if isinstance(error, urllib.error.HTTPError) and error.code in (404, 410):
+            if from_conda and getattr(error, "code", 0) in (404, 410):
                 raise ToolchainError(
                     f"conda-forge no longer has {package.file_name}. To lock other builds of the "
                     f"same versions, run: ./dev toolchain --same-versions {environment}") from error
             problem = (f"cannot download {package.file_name}: {error.reason}. The first run needs "
                        "the network. Check the connection, set https_proxy, or name a mirror of "
-                       "conda-forge in CONDA_CHANNEL_ALIAS. Then run the command again")
+                       f"{mirror}. Then run the command again")
     raise ToolchainError(problem)
 
 

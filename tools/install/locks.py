@@ -12,7 +12,10 @@ FOLDER = pathlib.Path(__file__).resolve().parents[2] / "third_party" / "toolchai
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
 TOOLS = CACHE / "quorum-tools"
 
-_HEADER = "# Written by ./dev toolchain --update. Each line: conda-forge package, bytes, SHA-256.\n"
+# The names and paths of the packages that do not come from conda-forge begin with these.
+PYPI, GO = "pypi/", "golang.org/toolchain/"
+
+_HEADER = "# Written by ./dev toolchain --update. Each line: {}package, bytes, SHA-256.\n"
 
 
 class ToolchainError(Exception):
@@ -31,10 +34,25 @@ class Package:
         return self.path.rpartition("/")[2]
 
     @property
-    def same_version(self) -> str:
-        """The conda spec that accepts any build of this version."""
-        name, version, _ = self.file_name.rsplit("-", 2)
-        return f"{name} =={version}"
+    def name(self) -> str:
+        """As in environments.ini."""
+        if self.path.startswith(GO):
+            return GO + "go"
+        if self.path.startswith(PYPI):
+            return PYPI + self.file_name.split("-")[0]
+        return self.file_name.rsplit("-", 2)[0]
+
+    @property
+    def version(self) -> str:
+        if self.path.startswith(GO):
+            return self.file_name.partition("-go")[2].partition(".linux")[0]
+        if self.path.startswith(PYPI):
+            return self.file_name.split("-")[1]
+        return self.file_name.rsplit("-", 2)[1]
+
+
+def is_conda(name: str) -> bool:
+    return not name.startswith((PYPI, GO))
 
 
 def platform_name(kind: str) -> str:
@@ -72,7 +90,8 @@ def read(environment: str) -> list[Package]:
 def write(environment: str, packages: list[Package]) -> None:
     lines = [f"{package.path} {package.size} {package.sha256}\n"
              for package in sorted(packages, key=lambda package: package.file_name)]
-    _lock_file(environment).write_text(_HEADER + "".join(lines), encoding="utf-8")
+    header = _HEADER.format("conda-forge " if all(is_conda(one.name) for one in packages) else "")
+    _lock_file(environment).write_text(header + "".join(lines), encoding="utf-8")
 
 
 def prefix(environment: str) -> pathlib.Path:

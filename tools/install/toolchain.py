@@ -16,6 +16,7 @@ import sys
 
 import conda
 import locks
+import other_registries
 from download import Progress, download
 from locks import TOOLS, ToolchainError
 
@@ -63,16 +64,20 @@ def install(environment: str) -> pathlib.Path:
     shutil.rmtree(unpacked, ignore_errors=True)
     if shutil.disk_usage(TOOLS).free < needed:
         raise _disk_is_full(needed)
-    conda.require()
-    channel = conda.channel_url()
     progress = Progress(environment)
     try:
         archives.mkdir(exist_ok=True)
-        download(channel, packages, archives, environment, progress)
-        progress.show(f"unpacking {len(packages)} packages into {prefix}", always=True)
         unpacked.mkdir()
-        conda.link([archives / package.file_name for package in packages], prefix, unpacked)
-        _keep_licences(unpacked, prefix)
+        if linked := [package for package in packages if locks.is_conda(package.name)]:
+            conda.require()
+            download(conda.channel_url(), linked, archives, environment, progress)
+            progress.show(f"unpacking {len(packages)} packages into {prefix}", always=True)
+            conda.link([archives / package.file_name for package in linked], prefix, unpacked)
+            _keep_licences(unpacked, prefix)
+        else:
+            other_registries.install_go(packages[0], prefix, archives, unpacked, progress)
+        if wheels := [package for package in packages if package.name.startswith(locks.PYPI)]:
+            other_registries.install_wheels(wheels, prefix, unpacked)
         (prefix / "complete").touch()
     except (OSError, ToolchainError) as error:
         if getattr(error, "errno", 0) in (errno.ENOSPC, errno.EDQUOT) or "No space" in str(error):
@@ -86,11 +91,14 @@ def install(environment: str) -> pathlib.Path:
 
 
 def update(environment: str, *, same_versions: bool) -> None:
+    wanted, exactly = locks.wanted()[environment], ""
     if same_versions:
-        specs = [package.same_version for package in locks.read(environment)]
-    else:
-        specs = [f"{name} {version}" for name, version in locks.wanted()[environment].items()]
-    packages = conda.solve(specs)
+        wanted, exactly = {one.name: one.version for one in locks.read(environment)}, "=="
+    specs = [f"{name} {exactly}{wanted[name]}" for name in wanted if locks.is_conda(name)]
+    packages = conda.solve(specs) if specs else []
+    python = next((package.version for package in packages if package.name == "python"), "")
+    packages += [other_registries.solve(name, wanted[name], python)
+                 for name in wanted if not locks.is_conda(name)]
     locks.write(environment, packages)
     print(f"{environment}.lock: {len(packages)} packages, "
           f"{sum(package.size for package in packages) // 10**6} MB")

@@ -15,6 +15,8 @@ import tarfile
 import tempfile
 import threading
 import unittest
+import venv
+import zipfile
 from pathlib import Path
 from unittest import mock
 
@@ -26,6 +28,7 @@ PACKAGE = "linux-64/greet-1.0-0.tar.bz2"
 sys.path.insert(0, str(ROOT / "tools/install"))
 
 import locks  # noqa: E402
+import other_registries  # noqa: E402
 import toolchain as installer  # noqa: E402
 
 
@@ -41,6 +44,13 @@ def package():
             info.size, info.mode = len(text), 0o755
             archive.addfile(info, io.BytesIO(text.encode()))
     return stream.getvalue()
+
+
+def write_zip(path, files):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with zipfile.ZipFile(path, "w") as archive:
+        for name, text in files.items():
+            archive.writestr(name, text)
 
 
 class QuietHandler(http.server.SimpleHTTPRequestHandler):
@@ -97,6 +107,32 @@ class InstallTest(unittest.TestCase):
         self.environment["QUORUM_SYSTEM_PATH"] = str(programs)
         self.assert_installs()
         self.assertTrue(list(self.folder.glob("cache/quorum-tools/py-rattler-*")))
+
+    def test_go_is_locked_and_installed_from_a_proxy_of_modules(self):
+        version = locks.read("go")[0]
+        served = self.folder / "channel" / version.path
+        files = {"bin/go": "#!/bin/sh\necho go\n", "src/_go.mod": "module std", "go.env": ""}
+        write_zip(served, {f"golang.org/toolchain@v/{name}": text for name, text in files.items()})
+        self.environment["GOPROXY"] = self.environment["CONDA_CHANNEL_ALIAS"] + ",direct"
+        self.assertIn("does not have the SHA-256", self.dev("toolchain", "go", code=2).stderr)
+        self.dev("toolchain", "--update", "go")
+        prefix = Path(self.dev("toolchain", "go").stdout.strip())
+        self.assertEqual(subprocess.check_output([prefix / "bin/go"]), b"go\n")
+        self.assertEqual((prefix / "src/go.mod").read_text(), "module std")
+
+    def test_a_wheel_is_installed_only_with_its_locked_digest(self):
+        wheel, info = self.folder / "wheels/greet-1.0-py3-none-any.whl", "greet-1.0.dist-info"
+        write_zip(wheel, {"greet.py": "", f"{info}/RECORD": "",
+                          f"{info}/METADATA": "Metadata-Version: 2.1\nName: greet\nVersion: 1.0\n",
+                          f"{info}/WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n"})
+        venv.create(prefix := self.folder / "python", with_pip=True)
+        with mock.patch.dict(os.environ, PIP_NO_INDEX="1", PIP_FIND_LINKS=str(wheel.parent)):
+            locked = other_registries.solve("pypi/greet", "*", "3.15")
+            changed = locks.Package(locked.path, locked.size, "0" * 64)
+            with self.assertRaisesRegex(locks.ToolchainError, "(?i)do not match the hashes"):
+                other_registries.install_wheels([changed], prefix, self.folder)
+            other_registries.install_wheels([locked], prefix, self.folder)
+        subprocess.run([prefix / "bin/python", "-c", "import greet"], check=True)
 
     def test_a_missing_program_is_named_before_the_download(self):
         for name in ("dirname", "uname"):
@@ -178,7 +214,7 @@ class LockTest(unittest.TestCase):
 
     def test_each_lock_has_the_wanted_versions(self):
         for environment, wanted in locks.wanted().items():
-            locked = dict(one.same_version.split(" ==") for one in locks.read(environment))
+            locked = {one.name: one.version for one in locks.read(environment)}
             for name, version in wanted.items():
                 # A build string may follow the version.
                 prefix = version.split()[0].removesuffix("*")
@@ -186,7 +222,7 @@ class LockTest(unittest.TestCase):
 
     def test_bazelversion_names_the_locked_bazel(self):
         version = (ROOT / ".bazelversion").read_text().strip()
-        self.assertIn(f"bazel =={version}", [one.same_version for one in locks.read("bazel")])
+        self.assertIn(("bazel", version), [(one.name, one.version) for one in locks.read("bazel")])
 
 
 if __name__ == "__main__":
