@@ -89,7 +89,7 @@ def _callers_of(ports: list[int]) -> dict[tuple[int, int], int]:
 
 
 class _Cut:
-    def __init__(self, cluster: "RelayedCluster", driver: int | None = None) -> None:
+    def __init__(self, cluster: RelayedCluster, driver: int | None = None) -> None:
         self.nodes: set[int] = set()
         self.healed = threading.Event()
         self._driver = driver

@@ -79,7 +79,7 @@ class OpenLoop(contextlib.ExitStack):
         self._started = dict.fromkeys([stub, *libraries], 0)
         self._stop = threading.Event()
 
-    def __enter__(self) -> "OpenLoop":
+    def __enter__(self) -> OpenLoop:
         self._run = self.enter_context(ThreadPoolExecutor(1)).submit(self._start_puts)
         self.callback(self._stop.set)
         try:

@@ -18,7 +18,7 @@ LANGUAGES = ("cpp", "go", "java", "python")
 
 @dataclasses.dataclass(frozen=True)
 class Case:
-    body: Callable[["Scene"], None]
+    body: Callable[[Scene], None]
     languages: Sequence[str]
     # True: one run has the drivers of all languages, so that they share a cluster and its faults.
     together: bool
@@ -55,7 +55,7 @@ class Scene(unittest.TestCase):
         self._groups: list[Group] = []
         self._owned = contextlib.ExitStack()
 
-    def play(self, body: Callable[["Scene"], None]) -> None:
+    def play(self, body: Callable[[Scene], None]) -> None:
         with self._owned:
             try:
                 body(self)

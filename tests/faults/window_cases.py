@@ -136,8 +136,8 @@ def window_with_refusals(scene: Scene) -> None:
         for _ in range(3):
             before = producers.outcomes("refused")
             admin.ask("Admin", "AlterAccess", delete_grants=[write])
-            admin.wait("all are refused",
-                       lambda: all(map(operator.gt, producers.outcomes("refused"), before)))
+            admin.wait("all are refused", lambda: all(
+                map(operator.gt, producers.outcomes("refused"), before, strict=True)))
             admin.ask("Admin", "AlterAccess", put_grants=[write])
             producers.fill()
         producers.check()

@@ -58,7 +58,7 @@ class Workload:
         self._streams: list[_Streams] = []
         self._grants: list[list[str]] = []
 
-    def start(self, nodes: str | None = None, *options: str) -> "Workload":
+    def start(self, nodes: str | None = None, *options: str) -> Workload:
         for group in self.groups:
             group.nodes, group.options = nodes or group.nodes, list(options)
         self._streams = [_Streams(group) for group in self._topics]

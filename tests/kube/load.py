@@ -45,7 +45,7 @@ class Load:
         threading.Thread(target=self._collect, daemon=True).start()
         self.catch_up()
 
-    def _start(self, name: str, words: str) -> "subprocess.Popen[str]":
+    def _start(self, name: str, words: str) -> subprocess.Popen[str]:
         with (self.space.folder / name).open("w") as errors:
             return subprocess.Popen(
                 f"{self.client} {words} --timeout=10m".split(), cwd=self.space.folder,

@@ -61,7 +61,7 @@ class Namespace:
         self.write("values.yaml", values | {"mark": {"apiServer": self.api_server},
                                             "extraFlags": HASTE + values.get("extraFlags", [])})
 
-    def attempt(self, script: str, given: str = "") -> "subprocess.CompletedProcess[str]":
+    def attempt(self, script: str, given: str = "") -> subprocess.CompletedProcess[str]:
         return subprocess.run(
             ["timeout", "-v", str(PATIENCE_SECONDS), "bash", "-euo", "pipefail", "-c", script],
             cwd=self.folder, env=self.environment, input=given, text=True, capture_output=True,

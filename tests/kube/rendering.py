@@ -25,7 +25,7 @@ ACCEPTED = "unable to build kubernetes objects from release manifest"
 Objects = dict[tuple[str, str], Any]
 
 
-def helm(*words: str, values: object) -> "subprocess.CompletedProcess[str]":
+def helm(*words: str, values: object) -> subprocess.CompletedProcess[str]:
     return subprocess.run(["helm", *words, str(DEPLOY / "chart"), "--values=-"],
                           input=json.dumps(values), text=True, capture_output=True, check=False)
 
@@ -60,7 +60,7 @@ def jobs(values: object) -> set[str]:
     return {name for kind, name in render(values, "--no-hooks") if kind == "Job"}
 
 
-def upgrade(old: object, new: object, orphaned: bool = False) -> "subprocess.CompletedProcess[str]":
+def upgrade(old: object, new: object, orphaned: bool = False) -> subprocess.CompletedProcess[str]:
     """Renders `new` against a mock apiserver, which has the StatefulSet of the values `old`, or
     only its first pod."""
     running = render(old)["StatefulSet", "quorum"]
@@ -68,7 +68,7 @@ def upgrade(old: object, new: object, orphaned: bool = False) -> "subprocess.Com
                    | ({} if orphaned else {("StatefulSet", "quorum"): running}))
 
 
-def install(values: object, existing: Objects) -> "subprocess.CompletedProcess[str]":
+def install(values: object, existing: Objects) -> subprocess.CompletedProcess[str]:
     """Renders `values` against a mock apiserver, which has the objects `existing`."""
     core = [{"name": f"{kind.lower()}s", "kind": kind, "namespaced": True}
             for kind in ("Pod", "ConfigMap", "Secret", "PersistentVolumeClaim")]

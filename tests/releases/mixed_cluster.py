@@ -171,7 +171,7 @@ class MixedCluster:
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
         self._delayed = False
 
-    def __enter__(self) -> "MixedCluster":
+    def __enter__(self) -> MixedCluster:
         return self
 
     def __exit__(self, failure: object, *unused: object) -> None:

@@ -93,14 +93,14 @@ class Stamp:
     base_sequence: int = 0
 
     @staticmethod
-    def first(log: Any, topic: str, partition: int, name: str = "") -> "Stamp":
+    def first(log: Any, topic: str, partition: int, name: str = "") -> Stamp:
         from quorum.v1 import log_pb2
 
         place = {"topic": topic, "partition": partition} if name else {}
         given = answer_of(log.InitProducer, log_pb2.InitProducerRequest(name=name, **place))
         return Stamp(topic, partition, given.producer_id, given.producer_epoch)
 
-    def next(self) -> "Stamp":
+    def next(self) -> Stamp:
         return dataclasses.replace(self, base_sequence=self.base_sequence + 1)
 
     def append(self, log: Any, value: bytes, key: bytes | None = None) -> Any:

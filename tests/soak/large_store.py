@@ -35,7 +35,7 @@ class LargeStore:
 
         began, before = time.monotonic(), [0] * 4 if restarts else counters()
         yield
-        cpu, calls, read, written = map(operator.sub, counters(), before)
+        cpu, calls, read, written = map(operator.sub, counters(), before, strict=True)
         print(f"| {title} | {time.monotonic() - began:.1f} | {cpu:.1f} | {calls} | {read // MIB} "
               f"| {written // MIB} | {self._cluster.memory(1, 'VmHWM') // MIB} "
               f"| {(self._cluster.disk_used(1) - self._filler) // MIB} "

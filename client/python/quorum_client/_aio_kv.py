@@ -10,7 +10,6 @@ from typing import Self
 from ._kv import KVCore
 from ._kv_values import UNSET, Changes, Condition, Entry, Put, Unset, conditions_of
 from ._lock import TTL_SECONDS, LockBase, LockCore, checked_result
-from ._nodes import Result
 from ._rows import TABLE_BYTES
 from ._values import Data
 from ._watch import WatchCore
@@ -122,7 +121,7 @@ class KV:
         """Mirrors the keys with a prefix, or one `key`, from the first read on."""
         return Watch(self._core, self._core.watch(prefix, key, bytes_max))
 
-    async def lock(
+    async def lock[Result](
         self,
         key: Data,
         function: Callable[[Lock], Awaitable[Result]],

@@ -84,6 +84,6 @@ class Shard(ShardBase):
         """Waits for all earlier sends, as `put` does. Raises the error of one that has failed."""
         await self._core.flush()
 
-    def changes(self) -> AsyncGenerator[list[bytes], None]:
+    def changes(self) -> AsyncGenerator[list[bytes]]:
         """Yields all keys of the table, and then the keys that have changed since the last time."""
         return self._core.changes()

@@ -52,7 +52,7 @@ class Append:
             self.claimed = claim(self.future)
         return self.claimed
 
-    def split(self) -> list["Append"]:
+    def split(self) -> list[Append]:
         return [self]
 
     def decide(self, outcome: Committed | QuorumError | None) -> None:

@@ -45,7 +45,7 @@ class Intake:
         self.records_full = max(batch_records, BATCH_RECORDS)
         self._hungry: set[Backlog] = set()
 
-    def note_room(self, backlog: "Backlog", has_room: bool) -> None:
+    def note_room(self, backlog: Backlog, has_room: bool) -> None:
         (self._hungry.add if has_room else self._hungry.discard)(backlog)
         (self.feeds.wanted.set if self._hungry else self.feeds.wanted.clear)()
 

@@ -347,7 +347,7 @@ class ClientCore:
     async def owners(self, topic: str, name: str) -> Owners:
         return await describe_owners(self.nodes, topic, name, self.timeout)
 
-    def watch_owners(self, topic: str, name: str) -> AsyncGenerator[Owners, None]:
+    def watch_owners(self, topic: str, name: str) -> AsyncGenerator[Owners]:
         return watch_owners(self.nodes, topic, name, self.timeout)
 
     async def close_producer(

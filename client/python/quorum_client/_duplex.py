@@ -2,19 +2,18 @@
 
 import asyncio
 import contextlib
-from typing import Generic
 
 import grpc
 from google.protobuf.message import Message
 
 from ._errors import Failure
-from ._link import Answer, Link, Method, failures
+from ._link import Link, Method, failures
 from ._patience import Patience
 
 _LAST_LOOK_SECONDS = 0.1
 
 
-class Duplex(Generic[Answer]):
+class Duplex[Answer: Message]:
     """Sending never waits, and a wait for a message may end without ending the stream. With a
     `request`, the method takes only that one."""
 

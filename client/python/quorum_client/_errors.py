@@ -178,7 +178,7 @@ class Failure(QuorumError):
         status.code, status.message = error.code().value[0], error.details() or ""
         return cls.of_status(status)
 
-    def unsent_copy(self) -> "Failure":
+    def unsent_copy(self) -> Failure:
         """The failure of a connection's check, as that of a call which has waited for it."""
         failure = Failure(self.message, self.code, self.reason, self.metadata)
         failure.sent, failure.retry_delay = False, self.retry_delay

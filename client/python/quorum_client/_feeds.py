@@ -38,7 +38,7 @@ class Feed:
     caught_up: bool = False
     # True while an open stream has accepted the cursor's position.
     live: bool = False
-    place: "tuple[_Stream, int] | None" = None
+    place: tuple[_Stream, int] | None = None
     attempts: Attempts | None = None
     # The reason why no records can come now.
     stall: str | None = None

@@ -9,7 +9,7 @@ from google.protobuf.message import Message
 from ._attempts import ENDLESS_SECONDS, Attempts, Kind
 from ._duplex import Duplex
 from ._errors import Failure, refused
-from ._link import DELETE, GET_KEY, HISTORY, LIST, PUT, TXN, WATCH, Answer, Method
+from ._link import DELETE, GET_KEY, HISTORY, LIST, PUT, TXN, WATCH, Method
 from ._nodes import Nodes
 from ._thread import LoopThread
 from ._v1 import history_pb2, key_pb2
@@ -47,7 +47,7 @@ class AioKeyStub:
 
     async def Watch(
         self, request: key_pb2.WatchRequest
-    ) -> AsyncGenerator[key_pb2.WatchResponse, None]:
+    ) -> AsyncGenerator[key_pb2.WatchResponse]:
         request = copy.copy(request)
         interval = request.progress_interval.ToNanoseconds() / 1e9 or _PROGRESS_SECONDS
         try:
@@ -66,7 +66,9 @@ class AioKeyStub:
         except Failure as failure:
             raise refused(Failure.silent(link.address) if failure.is_late else failure) from None
 
-    async def _call(self, method: Method[Answer], request: Message, writes: bool) -> Answer:
+    async def _call[Answer: Message](
+        self, method: Method[Answer], request: Message, writes: bool
+    ) -> Answer:
         # As for an append, only `outcome` = refused proves that a write has changed nothing.
         kind = Kind.IDEMPOTENT if writes else Kind.READ
         attempts = Attempts(kind, self._timeout, large_response=not writes)

@@ -11,7 +11,7 @@ import traceback
 from collections.abc import Callable, Coroutine, Iterator
 from dataclasses import dataclass
 from types import TracebackType
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import grpc
 from google.protobuf.message import Message
@@ -22,8 +22,6 @@ from ._names import Seed
 from ._patience import Patience
 from ._v1 import admin_pb2, commit_pb2, history_pb2, key_pb2, lead_pb2, log_pb2, turn_pb2
 from ._version import __version__
-
-Answer = TypeVar("Answer", bound=Message)
 
 # A caller that has waited this much longer than it expects causes a probe of its node.
 LATE_SECONDS = 0.25
@@ -50,7 +48,7 @@ _OPTIONS: list[tuple[str, int | str]] = [
 
 
 @dataclass(frozen=True)
-class Method(Generic[Answer]):
+class Method[Answer: Message]:
     path: str
     answer: type[Answer]
 
@@ -152,7 +150,7 @@ class _Wait:
     """See `Link.waiting`."""
 
     def __init__(
-        self, link: "Link", seconds: float | None, due_seconds: float, patience: Patience | None
+        self, link: Link, seconds: float | None, due_seconds: float, patience: Patience | None
     ) -> None:
         self._link = link
         self._patience = patience
@@ -194,8 +192,8 @@ class Link:
         self,
         address: str | Seed,
         credentials: Credentials,
-        on_unused: Callable[["Link"], None],
-        on_late: Callable[["Link"], None],
+        on_unused: Callable[[Link], None],
+        on_late: Callable[[Link], None],
     ) -> None:
         self.address = str(address)
         self.node_id = 0
@@ -299,7 +297,7 @@ class Link:
             return bool(failure.reason)
         return True
 
-    async def unary(
+    async def unary[Answer: Message](
         self,
         method: Method[Answer],
         request: Message,
@@ -315,16 +313,16 @@ class Link:
         async with self.waiting(None, due_seconds):
             return await self._call(method, request, seconds)
 
-    def read_stream(
+    def read_stream[Answer: Message](
         self, method: Method[Answer], request: Message
-    ) -> "grpc.aio.UnaryStreamCall[Message, Answer]":
+    ) -> grpc.aio.UnaryStreamCall[Message, Answer]:
         self._check_usable()
         call = self._channel.unary_stream(method.path, _serialize, method.answer.FromString)
         return call(request, metadata=self._credentials.headers())
 
-    def exchange_stream(
+    def exchange_stream[Answer: Message](
         self, method: Method[Answer]
-    ) -> "grpc.aio.StreamStreamCall[Message, Answer]":
+    ) -> grpc.aio.StreamStreamCall[Message, Answer]:
         self._check_usable()
         call = self._channel.stream_stream(method.path, _serialize, method.answer.FromString)
         return call(metadata=self._credentials.headers())
@@ -342,7 +340,9 @@ class Link:
         if not self.is_usable():
             raise Failure.not_sent(f"the connection to {self.address} was lost")
 
-    async def _call(self, method: Method[Answer], request: Message, seconds: float) -> Answer:
+    async def _call[Answer: Message](
+        self, method: Method[Answer], request: Message, seconds: float
+    ) -> Answer:
         with failures():
             call = self._channel.unary_unary(method.path, _serialize, method.answer.FromString)
             answer = await call(request, timeout=seconds, metadata=self._credentials.headers())

@@ -14,7 +14,7 @@ import random
 import re
 import time
 from collections.abc import Coroutine, Iterable
-from typing import Any, TypeVar
+from typing import Any
 
 from ._credentials import Credentials
 from ._errors import Failure
@@ -23,8 +23,6 @@ from ._link import SILENCE_SECONDS, Link
 from ._names import Seed, is_name, seeds_of
 from ._v1.admin_pb2 import DescribeClusterResponse
 from ._values import naming
-
-Result = TypeVar("Result")
 
 _LOG = logging.getLogger("quorum_client")
 _DISCOVERY_SECONDS = 10
@@ -127,7 +125,7 @@ class Links:
             # If this event loop has ended by then, the next one logs an error.
             await asyncio.sleep(0.05)
 
-    def spawn(self, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
+    def spawn[Result](self, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
         task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)

@@ -34,7 +34,6 @@ from ._errors import (
 from ._kv import KVCore
 from ._kv_values import Condition, Entry, Put, check_ttl
 from ._link import TXN
-from ._thread import Result
 from ._turns import Turn
 from ._v1.key_pb2 import TxnRequest
 from ._values import Data, check_flag, check_text, check_wait, to_bytes
@@ -51,7 +50,7 @@ _TOPIC_IS_GONE = {"TOPIC_REPLACED", "UNKNOWN_TOPIC_OR_PARTITION"}
 _LOCK_IS_GONE = {"CONDITION_FAILED", *_TOPIC_IS_GONE}
 
 
-def checked_result(result: Result) -> Result:
+def checked_result[Result](result: Result) -> Result:
     """Refuses work that the function has only prepared."""
     if inspect.isgenerator(result) or inspect.iscoroutine(result) or inspect.isasyncgen(result):
         raise TypeError(

@@ -12,7 +12,7 @@ import logging
 import math
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, TypeAlias
 
 from google.protobuf.message import Message
 
@@ -20,12 +20,11 @@ from ._attempts import Attempts, Kind, is_node_failure, is_retryable
 from ._credentials import Credentials
 from ._errors import Failure, closed
 from ._fork import check_process
-from ._link import DESCRIBE_CLUSTER, Answer, Link, Method
+from ._link import DESCRIBE_CLUSTER, Link, Method
 from ._links import Links
 from ._v1.admin_pb2 import DescribeClusterRequest
 from ._v1.commit_pb2 import CommitRequest
 
-Result = TypeVar("Result")
 # A topic and a partition.
 Place: TypeAlias = tuple[str, int]
 
@@ -86,7 +85,7 @@ class Nodes:
         if len(self.leaders) > _LEADERS_MAX:
             self.leaders.popitem(last=False)
 
-    async def call(
+    async def call[Answer: Message, Result](
         self,
         method: Method[Answer],
         request: Message,
@@ -96,7 +95,7 @@ class Nodes:
         """Makes a call with all its attempts. `unpack` may raise the Failure of an entry."""
         return await self.repeat(attempts, lambda: self.attempt(method, request, attempts, unpack))
 
-    async def change(
+    async def change[Answer: Message, Result](
         self,
         method: Method[Answer],
         request: Message,
@@ -122,7 +121,9 @@ class Nodes:
             return await self.call(method, request, attempts, unpack)
         return await self.repeat(attempts, attempt)
 
-    async def repeat(self, attempts: Attempts, attempt: Callable[[], Awaitable[Result]]) -> Result:
+    async def repeat[Result](
+        self, attempts: Attempts, attempt: Callable[[], Awaitable[Result]]
+    ) -> Result:
         while True:
             try:
                 return await attempt()
@@ -151,7 +152,7 @@ class Nodes:
             _LOG.warning("still retrying after %d attempts: %s", attempts.failures, failure)
         return seconds
 
-    async def attempt(
+    async def attempt[Answer: Message, Result](
         self,
         method: Method[Answer],
         request: Message,

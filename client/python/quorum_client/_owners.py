@@ -71,7 +71,7 @@ async def _receive(stream: Duplex[_Message], due_seconds: float) -> _Message:
 
 async def watch_owners(
     nodes: Nodes, topic: str, name: str, timeout: float
-) -> AsyncGenerator[Owners, None]:
+) -> AsyncGenerator[Owners]:
     request = lead_pb2.WatchOwnersRequest(
         topic=check_text("topic", topic), name=check_text("name", name)
     )

@@ -25,7 +25,7 @@ from ._reader import Reader, TailBase
 from ._rows import TABLE_BYTES, TableView
 from ._table import TableCore
 from ._tail_many import ManyCore, Starts, TailManyBase
-from ._thread import LoopThread, Result
+from ._thread import LoopThread
 from ._values import (
     Committed,
     Data,
@@ -53,7 +53,7 @@ def connect(
     token_file: Path | None = None,
     direct: bool = False,
     timeout: float | None = None,
-) -> "Client":
+) -> Client:
     """Connects to a cluster, and waits for its first answer.
 
     The client keeps the last valid content if a file is missing or corrupt when it is read again.
@@ -208,7 +208,7 @@ class Client:
         *,
         follow: bool = True,
         stale_ok: bool = False,
-    ) -> "Tail":
+    ) -> Tail:
         """Reads a partition. The start is fixed when this returns.
 
         Args:
@@ -229,7 +229,7 @@ class Client:
         *,
         follow: bool = True,
         stale_ok: bool = False,
-    ) -> "TailMany":
+    ) -> TailMany:
         """Reads many partitions over one stream. Their starts are fixed when this returns.
 
         Args:
@@ -250,7 +250,7 @@ class Client:
         saved: TableState | None = None,
         bytes_max: int = TABLE_BYTES,
         timeout: float | None = None,
-    ) -> "Table":
+    ) -> Table:
         """Loads the last value of each key of a partition, and keeps it current.
 
         Args:
@@ -415,7 +415,7 @@ class Client:
             self.__exit__(getattr(sys, "last_type", None), None, None)
 
 
-def _poll(
+def _poll[Result](
     thread: LoopThread,
     take: Callable[[], Result | None],
     is_over: Callable[[], bool],

@@ -12,7 +12,7 @@ from ._kv import KVCore
 from ._kv_values import UNSET, Changes, Condition, Entry, Put, Unset, conditions_of
 from ._lock import TTL_SECONDS, LockBase, LockCore, checked_result
 from ._rows import TABLE_BYTES
-from ._thread import LoopThread, Result
+from ._thread import LoopThread
 from ._values import Data, check_wait
 from ._watch import WatchCore
 
@@ -164,7 +164,7 @@ class KV:
         """
         return Watch(self._core, self._core.watch(prefix, key, bytes_max), self._thread)
 
-    def lock(
+    def lock[Result](
         self,
         key: Data,
         function: Callable[[Lock], Result],

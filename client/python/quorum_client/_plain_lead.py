@@ -15,7 +15,7 @@ from ._kv_values import Condition, Entry, Put
 from ._member import LeadOptions, Member
 from ._rows import TableView
 from ._shard import ShardBase, ShardCore
-from ._thread import LoopThread, Result
+from ._thread import LoopThread
 from ._values import Committed, Data, Headers, NewRecord, check_wait
 
 _STOP_POLL_SECONDS = 0.1
@@ -158,7 +158,7 @@ async def _in_thread(
     return await await_thread(asyncio.wrap_future(outcome))
 
 
-async def await_thread(done: asyncio.Future[Result]) -> Result:
+async def await_thread[Result](done: asyncio.Future[Result]) -> Result:
     while not done.done():
         # A thread cannot be cancelled. It learns of the end from its shard.
         with contextlib.suppress(asyncio.CancelledError):

@@ -158,7 +158,7 @@ class ProducerCore:
         self._unheard = Unheard(loop)
         self._stopped = False
         self._changed = asyncio.Event()
-        # The turns of the waiting appends that are in the inbox, but whose callers have not run yet.
+        # The turns of the appends that are in the inbox, but whose callers have not run yet.
         self._taken: set[asyncio.Event] = set()
         self._distributions = 0
         # Guards the members below.

@@ -120,7 +120,7 @@ def decode(message: TailResponse.Records) -> list[Record]:
 
     def of_batch(name: str) -> Iterator[int]:
         values = (getattr(batch, name) for batch in batches)
-        return itertools.chain.from_iterable(map(itertools.repeat, values, counts))
+        return itertools.chain.from_iterable(map(itertools.repeat, values, counts, strict=True))
 
     def column(name: str, defaults: Iterable[object]) -> Any:
         if columns is not None and len(values := getattr(columns, name)) in (0, total):
@@ -132,7 +132,7 @@ def decode(message: TailResponse.Records) -> list[Record]:
     has_headers = columns is None or columns.headers
     return _records_of(
         total,
-        offset=map(operator.add, of_batch("base_offset"), deltas),
+        offset=map(operator.add, of_batch("base_offset"), deltas, strict=False),
         key=column("key", itertools.repeat(None)),
         value=column("value", itertools.repeat(None)),
         headers=map(_headers_of, each_record()) if has_headers else itertools.repeat(()),
@@ -149,5 +149,6 @@ def _records_of(count: int, **columns: Iterable[object]) -> list[Record]:
     """Fills the slots column by column, which takes less than half the time of the constructor."""
     records: list[Any] = list(map(object.__new__, itertools.repeat(Record, count)))
     for name, values in columns.items():
-        collections.deque(map(getattr(Record, name).__set__, records, values), maxlen=0)
+        assignments = map(getattr(Record, name).__set__, records, values, strict=False)
+        collections.deque(assignments, maxlen=0)
     return records

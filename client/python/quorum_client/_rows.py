@@ -3,7 +3,7 @@
 import inspect
 import threading
 from collections.abc import ItemsView, Iterator, Mapping, ValuesView
-from typing import Protocol, TypeVar, overload
+from typing import Protocol, overload
 
 import grpc
 
@@ -22,8 +22,6 @@ from ._values import (
     naming,
     to_bytes,
 )
-
-Default = TypeVar("Default")
 
 TABLE_BYTES = 4 << 30
 # The memory of two bytes objects and of an entry in a dict.
@@ -81,7 +79,7 @@ class Rows:
         self._lock = threading.Lock()
         self._rows, self.position = ({}, Position(0)) if saved is None else _load(saved)
         with naming("saved.rows"):
-            self._bytes = sum(map(row_bytes, self._rows, self._rows.values()))
+            self._bytes = sum(map(row_bytes, self._rows, self._rows.values(), strict=True))
 
     def get(self, key: bytes) -> bytes | None:
         with self._lock:
@@ -184,7 +182,7 @@ class TableView(Mapping[bytes, bytes]):
     @overload
     def get(self, key: Data, /) -> bytes | None: ...
     @overload
-    def get(self, key: Data, /, default: Default) -> bytes | Default: ...
+    def get[Default](self, key: Data, /, default: Default) -> bytes | Default: ...
     def get(self, key: Data, /, default: object = None) -> object:
         value = self._source.rows().get(to_bytes("key", key))
         return default if value is None else value

@@ -21,7 +21,6 @@ from ._futures import AnySendFuture
 from ._kv_values import Entry
 from ._lane import number_of
 from ._link import Overdue
-from ._nodes import Result
 from ._producer import ProducerCore
 from ._replica import Replica
 from ._shard_txn import Txns, Write
@@ -54,7 +53,7 @@ class ShardCore:
         lease: Lease,
         barrier: Barrier,
         timeout: float,
-        make_producer: Callable[["ShardCore"], ProducerCore],
+        make_producer: Callable[[ShardCore], ProducerCore],
     ) -> None:
         self.topic = txns.topic
         self.grant = txns.grant
@@ -164,7 +163,7 @@ class ShardCore:
         if self.lost.is_set():
             raise self._fenced()
 
-    async def changes(self) -> AsyncGenerator[list[bytes], None]:
+    async def changes(self) -> AsyncGenerator[list[bytes]]:
         replica = self.table_rows()
         with replica.collecting() as keys:
             while not self.ended.is_set():
@@ -248,7 +247,7 @@ class ShardCore:
             self.lose("its client has closed")
             await self.producer.flush(check)
 
-    async def _see_through(
+    async def _see_through[Result](
         self,
         finish: Callable[[], Awaitable[Result]],
         may_be_stored: Callable[[], bool],

@@ -5,7 +5,7 @@ import collections
 import contextlib
 import copy
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from typing import TypeAlias, TypeVar
+from typing import TypeAlias
 
 from ._cursor import Cursor
 from ._errors import QuorumError, closed
@@ -14,7 +14,6 @@ from ._nodes import Nodes
 from ._reader import Inbox, TailBase
 from ._values import Event, Position, Record, Start, Topic, naming
 
-Taken = TypeVar("Taken")
 Starts: TypeAlias = Iterable[int] | Mapping[int, Start]
 _Describe: TypeAlias = Callable[[str], Awaitable[Topic]]
 
@@ -117,7 +116,7 @@ class ManyCore:
         part._settle()
         return part.position
 
-    def _take(self, take: Callable[[_Part], Taken | None]) -> tuple[int, Taken] | None:
+    def _take[Taken](self, take: Callable[[_Part], Taken | None]) -> tuple[int, Taken] | None:
         while self._readable and not self._stopped:
             part = self._readable[0]
             try:

@@ -7,11 +7,9 @@ import asyncio
 import os
 import threading
 from collections.abc import AsyncIterator, Coroutine, Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 from ._fork import check_process
-
-Result = TypeVar("Result")
 
 
 def _report(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
@@ -22,10 +20,10 @@ def _report(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
 
 class LoopThread:
     _lock = threading.Lock()
-    _shared: "LoopThread | None" = None
+    _shared: LoopThread | None = None
 
     @classmethod
-    def shared(cls) -> "LoopThread":
+    def shared(cls) -> LoopThread:
         check_process()
         with cls._lock:
             if cls._shared is None or cls._shared.pid != os.getpid():
@@ -50,7 +48,7 @@ class LoopThread:
                 "hand its work to a queue"
             )
 
-    def run(self, work: Coroutine[Any, Any, Result]) -> Result:
+    def run[Result](self, work: Coroutine[Any, Any, Result]) -> Result:
         """Waits for the result. An interrupt, such as Ctrl-C, cancels the work."""
         try:
             self.check_may_wait()
@@ -63,7 +61,7 @@ class LoopThread:
         finally:
             future.cancel()
 
-    def iterate(self, source: AsyncIterator[Result]) -> Iterator[Result]:
+    def iterate[Result](self, source: AsyncIterator[Result]) -> Iterator[Result]:
         """The event loop closes the source when the result is dropped."""
 
         async def step() -> Result | None:

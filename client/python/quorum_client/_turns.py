@@ -59,7 +59,7 @@ class Turn:
         kind: The `turn` of the next attempt to acquire.
     """
 
-    def __init__(self, kv: "KVCore", key: bytes, seconds: float) -> None:
+    def __init__(self, kv: KVCore, key: bytes, seconds: float) -> None:
         self._kv, self._key, self._name = kv, key, (kv.topic, kv.partition, key)
         self._line = kv.lines.by_lock.setdefault(self._name, _Line())
         self._line.users += 1

@@ -6,10 +6,7 @@ import numbers
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Literal, TypeAlias, TypeVar
-
-Key = TypeVar("Key")
-Value = TypeVar("Value")
+from typing import Literal, TypeAlias
 
 _FALSE_TEXTS = {"0", "f", "false", "n", "no", "off"}
 
@@ -211,7 +208,7 @@ def check_flag(name: str, flag: bool) -> bool:
     return bool(flag)
 
 
-def items_of(name: str, mapping: Mapping[Key, Value]) -> Iterable[tuple[Key, Value]]:
+def items_of[Key, Value](name: str, mapping: Mapping[Key, Value]) -> Iterable[tuple[Key, Value]]:
     """Not every class with `items` is registered as a Mapping."""
     if not hasattr(mapping, "items"):
         raise TypeError(f"{name} must be a Mapping, not {type(mapping).__name__}")

@@ -89,7 +89,7 @@ def connect(
     token_file: Path | None = None,
     direct: bool = False,
     timeout: float | None = None,
-) -> "Client":
+) -> Client:
     """Like `quorum_client.connect`. Use the result with `await` or `async with`."""
     credentials = Credentials(tls, tls_dir, tls_server_name, token_file, token)
     return Client(ClientCore(bootstrap, credentials, direct, timeout))
@@ -183,7 +183,7 @@ class Client(_Opens):
         buffer_bytes_max: int = BUFFER_BYTES,
         batch_bytes_max: int = BATCH_BYTES,
         topic_ids: Mapping[str, int] | None = None,
-    ) -> "Producer":
+    ) -> Producer:
         """Makes a producer for any topics. This sends nothing."""
         core = self._core.producer(
             asyncio.get_running_loop(), name, timeout, buffer_bytes_max, batch_bytes_max, topic_ids
@@ -198,7 +198,7 @@ class Client(_Opens):
         *,
         follow: bool = True,
         stale_ok: bool = False,
-    ) -> "Tail":
+    ) -> Tail:
         """Reads a partition. `await`, `async with` or the first read fixes the start."""
         return Tail(self._core, topic, partition, start, follow, stale_ok)
 
@@ -209,7 +209,7 @@ class Client(_Opens):
         *,
         follow: bool = True,
         stale_ok: bool = False,
-    ) -> "TailMany":
+    ) -> TailMany:
         """Reads many partitions over one stream. It opens as a `tail` does."""
         return TailMany(self._core, self._core.many(topic, follow, stale_ok), partitions)
 
@@ -222,7 +222,7 @@ class Client(_Opens):
         saved: TableState | None = None,
         bytes_max: int = TABLE_BYTES,
         timeout: float | None = None,
-    ) -> "Table":
+    ) -> Table:
         """Makes the table of a partition. `await` or `async with` loads it."""
         seconds = self._core.timeout if timeout is None else check_timeout(timeout)
         core = self._core.table(topic, partition, saved, on_change, bytes_max)
@@ -305,7 +305,7 @@ class Client(_Opens):
         """Returns the members of a group, with their partitions."""
         return await self._core.owners(topic, name)
 
-    def watch_owners(self, topic: str, *, name: str = "lead") -> AsyncGenerator[Owners, None]:
+    def watch_owners(self, topic: str, *, name: str = "lead") -> AsyncGenerator[Owners]:
         """Yields the result of `owners` now, and again after changes."""
         return self._core.watch_owners(topic, name)
 

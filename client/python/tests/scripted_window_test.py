@@ -27,7 +27,7 @@ UNKNOWN = fail("DATA_LOSS")
 class Arrival:
     """A batch that has reached the node. The test chooses when the log sees it, and the answer."""
 
-    def __init__(self, node: "Partition", entry: Any) -> None:
+    def __init__(self, node: Partition, entry: Any) -> None:
         self._node = node
         self._entry = entry
         self.verdicts: queue.Queue[int | Step] = queue.Queue()

@@ -22,7 +22,7 @@ PORT_SHIFTS = (0, 3, 6, 30, 33, 36)
 class KeyCluster:
     """A cluster of either system, in one case."""
 
-    def __init__(self, case: "Case", cluster: Cluster) -> None:
+    def __init__(self, case: Case, cluster: Cluster) -> None:
         self.case, self.session, self.cluster = case, case.session, cluster
         self.is_quorum = isinstance(cluster, Quorum)
         self.is_secure = isinstance(cluster, SecureQuorum)

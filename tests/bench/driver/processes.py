@@ -34,7 +34,7 @@ class Process:
                 raise Failure(f"cannot start {command[0]}: {error.strerror}") from error
         self.pid = self.popen.pid
 
-    def __enter__(self) -> "Process":
+    def __enter__(self) -> Process:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -164,7 +164,7 @@ class Usage:
         }
         self.compiling = {task: _compiling_seconds(task) for task in tasks}
 
-    def since(self, before: "Usage") -> Run:
+    def since(self, before: Usage) -> Run:
         """The costs as rates. The switches of threads that have ended meanwhile are missing."""
         seconds = self.time - before.time
         shares = [(now - then) / seconds for now, then in zip(self.cpu, before.cpu, strict=True)]

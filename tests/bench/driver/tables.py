@@ -81,7 +81,7 @@ def table(header: Sequence[str], body: Iterable[Sequence[str]]) -> list[str]:
     rows = [header, *body]
     widths = [max(3, *(len(row[i]) for row in rows)) for i in range(len(header))]
     rows.insert(1, ["-" * width for width in widths])
-    lines = ["| " + " | ".join(map(str.ljust, row, widths)) + " |" for row in rows]
+    lines = ["| " + " | ".join(map(str.ljust, row, widths, strict=False)) + " |" for row in rows]
     return lines if len(lines) > 2 else []
 
 

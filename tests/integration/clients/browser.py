@@ -53,7 +53,7 @@ class Browser:
         self.call("Emulation.setFocusEmulationEnabled", enabled=True)
         self.resize(1440, 1000)
 
-    def __enter__(self) -> "Browser":
+    def __enter__(self) -> Browser:
         return self
 
     def __exit__(self, *unused: object) -> None:

@@ -31,14 +31,14 @@ def puts(*keys: str, value: str = "v") -> list[dict[str, str]]:
 class Watcher:
     """Mirrors the keys by the three rules of key.proto."""
 
-    def __init__(self, keys: "Keys", **asked: Any) -> None:
+    def __init__(self, keys: Keys, **asked: Any) -> None:
         self.asked = asked
         self.map: dict[Any, Any] = {}
         self.token = ""
         self.resets = 0
         self.connect(keys)
 
-    def connect(self, keys: "Keys") -> None:
+    def connect(self, keys: Keys) -> None:
         asked = {"topic": keys.topic, "resume_token": self.token, **self.asked}
         self.stream = open_stream(keys.channel, "Key.Watch", [asked])
 
@@ -68,7 +68,7 @@ class Watcher:
             pass
         return list(entries)
 
-    def resume(self, keys: "Keys") -> dict[Any, Any]:
+    def resume(self, keys: Keys) -> dict[Any, Any]:
         self.stream.cancel()
         self.connect(keys)
         return self.sync()

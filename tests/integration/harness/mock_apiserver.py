@@ -22,7 +22,7 @@ def make_certificate(stem: str, address: str) -> None:
 
 
 class _Handler(http.server.BaseHTTPRequestHandler):
-    server: "MockApiserver"
+    server: MockApiserver
     # A client waits for "100 Continue" before it sends a large body.
     protocol_version = "HTTP/1.1"
 

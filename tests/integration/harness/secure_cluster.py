@@ -69,7 +69,7 @@ def replace_file(path: str, content: bytes) -> None:
 class Authority:
     """A CA in a folder of its own. With `parent`, it is an intermediate one."""
 
-    def __init__(self, folder: str, parent: "Authority | None" = None) -> None:
+    def __init__(self, folder: str, parent: Authority | None = None) -> None:
         self.folder = os.path.abspath(folder)
         os.makedirs(self.folder)
         Path(self.folder, "ca.cnf").write_text(_CA_CONFIG)

@@ -101,7 +101,7 @@ class StubMember:
             self.end = end
             return
 
-    def _messages(self, outbox: "queue.Queue[dict[str, Any] | None]") -> Iterable[dict[str, Any]]:
+    def _messages(self, outbox: queue.Queue[dict[str, Any] | None]) -> Iterable[dict[str, Any]]:
         while True:
             interval = self.joined.heartbeat_interval.ToMilliseconds() / 1000 if self.joined else 1
             try:

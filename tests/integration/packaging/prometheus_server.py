@@ -50,7 +50,7 @@ def hasty(rule: dict[str, Any]) -> dict[str, Any]:
     An alarm whose range is not shorter than its duration fires after a single event. Its copy keeps
     that range, and so does not end.
     """
-    def shorten(found: "re.Match[str]") -> str:
+    def shorten(found: re.Match[str]) -> str:
         return found[0] if seconds(found[1]) >= seconds(rule["for"]) else "[4s]"
 
     return {"alert": rule["alert"], "expr": re.sub(r"\[(\d+[smhd])\]", shorten, rule["expr"]),

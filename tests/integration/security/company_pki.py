@@ -29,7 +29,7 @@ class Certificate:
     `valid` is in seconds from now, and the default `key` is a new one of P-256.
     """
 
-    def __init__(self, subject: str, issuer: "Certificate | None" = None, *,
+    def __init__(self, subject: str, issuer: Certificate | None = None, *,
                  names: Sequence[str] = (), usages: Sequence[Any] = (SERVER, CLIENT),
                  is_ca: bool = False, key: Any = None,
                  valid: tuple[float, float] = (-DAY, 90 * DAY)) -> None:
