@@ -59,7 +59,7 @@ def open_pipe(path: Path) -> int | None:
 class Load:
     """Talks to go_load.go."""
 
-    def __init__(self, process: "subprocess.Popen[bytes]") -> None:
+    def __init__(self, process: subprocess.Popen[bytes]) -> None:
         assert process.stdin and process.stdout
         self.process, self.input, self.output = process, process.stdin, process.stdout
 
