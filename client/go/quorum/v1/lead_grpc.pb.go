@@ -43,18 +43,18 @@ const (
 type LeadServiceClient interface {
 	// Joins a group, and receives its share of the partitions. A correct member does this:
 	//
-	//  1. Draw a random `instance` once per process. Open the stream without a deadline, send `join`,
-	//     and wait for `joined`.
-	//  2. Send a `heartbeat` at once, and then one in each `heartbeat_interval`. Keep reading.
-	//  3. On `grant`: read the partition up to `data_end`, and then append with the granted producer.
-	//  4. On `lost`: stop working on the partition.
-	//  5. Join again, with the same `instance` and with all owned partitions as `claims`, if the stream
-	//     ends with UNAVAILABLE or RESOURCE_EXHAUSTED. Do so too, at another node, after a third of
-	//     `timeout` without an `alive`. Work may go on meanwhile. Close the old stream only after
-	//     `joined` has come on the new one, because a closed stream counts as the end of the member.
-	//     After such a silence set `no_forward`, because a node that is cut off would hold the join.
-	//     Clear it for a node that has answered NOT_LEADER, and after another third of `timeout`.
-	//  6. Stop after MEMBER_REPLACED, because another process has the same `member` id.
+	// 1. Draw a random `instance` once per process. Open the stream without a deadline, send `join`,
+	//    and wait for `joined`.
+	// 2. Send a `heartbeat` at once, and then one in each `heartbeat_interval`. Keep reading.
+	// 3. On `grant`: read the partition up to `data_end`, and then append with the granted producer.
+	// 4. On `lost`: stop working on the partition.
+	// 5. Join again, with the same `instance` and with all owned partitions as `claims`, if the stream
+	//    ends with UNAVAILABLE or RESOURCE_EXHAUSTED. Do so too, at another node, after a third of
+	//    `timeout` without an `alive`. Work may go on meanwhile. Close the old stream only after
+	//    `joined` has come on the new one, because a closed stream counts as the end of the member.
+	//    After such a silence set `no_forward`, because a node that is cut off would hold the join.
+	//    Clear it for a node that has answered NOT_LEADER, and after another third of `timeout`.
+	// 6. Stop after MEMBER_REPLACED, because another process has the same `member` id.
 	//
 	// Such a member delays each planned move until the coordinator gives up waiting for it. For quick
 	// moves, also answer `standby` with `ready`, answer `revoke` with `release`, and send `leave`
@@ -154,18 +154,18 @@ type LeadService_WatchOwnersClient = grpc.ServerStreamingClient[WatchOwnersRespo
 type LeadServiceServer interface {
 	// Joins a group, and receives its share of the partitions. A correct member does this:
 	//
-	//  1. Draw a random `instance` once per process. Open the stream without a deadline, send `join`,
-	//     and wait for `joined`.
-	//  2. Send a `heartbeat` at once, and then one in each `heartbeat_interval`. Keep reading.
-	//  3. On `grant`: read the partition up to `data_end`, and then append with the granted producer.
-	//  4. On `lost`: stop working on the partition.
-	//  5. Join again, with the same `instance` and with all owned partitions as `claims`, if the stream
-	//     ends with UNAVAILABLE or RESOURCE_EXHAUSTED. Do so too, at another node, after a third of
-	//     `timeout` without an `alive`. Work may go on meanwhile. Close the old stream only after
-	//     `joined` has come on the new one, because a closed stream counts as the end of the member.
-	//     After such a silence set `no_forward`, because a node that is cut off would hold the join.
-	//     Clear it for a node that has answered NOT_LEADER, and after another third of `timeout`.
-	//  6. Stop after MEMBER_REPLACED, because another process has the same `member` id.
+	// 1. Draw a random `instance` once per process. Open the stream without a deadline, send `join`,
+	//    and wait for `joined`.
+	// 2. Send a `heartbeat` at once, and then one in each `heartbeat_interval`. Keep reading.
+	// 3. On `grant`: read the partition up to `data_end`, and then append with the granted producer.
+	// 4. On `lost`: stop working on the partition.
+	// 5. Join again, with the same `instance` and with all owned partitions as `claims`, if the stream
+	//    ends with UNAVAILABLE or RESOURCE_EXHAUSTED. Do so too, at another node, after a third of
+	//    `timeout` without an `alive`. Work may go on meanwhile. Close the old stream only after
+	//    `joined` has come on the new one, because a closed stream counts as the end of the member.
+	//    After such a silence set `no_forward`, because a node that is cut off would hold the join.
+	//    Clear it for a node that has answered NOT_LEADER, and after another third of `timeout`.
+	// 6. Stop after MEMBER_REPLACED, because another process has the same `member` id.
 	//
 	// Such a member delays each planned move until the coordinator gives up waiting for it. For quick
 	// moves, also answer `standby` with `ready`, answer `revoke` with `release`, and send `leave`
