@@ -208,7 +208,7 @@ func (c *cursor) acceptBatch(batch *pb.RecordBatch, ends bool, to reader) error 
 			// The codec has checked the bounds of each record.
 			_, _, record, size := firstField(data)
 			data = data[size:]
-			entry, delta := Entry{Record: Record{Time: batchTime}}, index
+			entry, delta := Entry{Time: batchTime}, index
 			if err := entry.decode(record, &delta); err != nil {
 				return err
 			}

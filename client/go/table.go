@@ -287,7 +287,7 @@ func (t *Table) showBatch() error {
 
 func (t *Table) reset(Reset) error {
 	t.batch = nil
-	t.loading = &rows{TableState: TableState{Rows: map[string][]byte{}}}
+	t.loading = &rows{Rows: map[string][]byte{}}
 	return nil
 }
 

@@ -4,7 +4,7 @@ package loop
 
 import (
 	"math"
-	"sort"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -81,7 +81,7 @@ func Run(clock Clock, load Load, call func() error, announce func(string)) Resul
 	} else {
 		r.result.Seconds = r.openLoop().Seconds()
 	}
-	sort.Slice(r.latencies, func(i, j int) bool { return r.latencies[i] < r.latencies[j] })
+	slices.Sort(r.latencies)
 	r.result.Calls = len(r.latencies)
 	r.result.Records = r.result.Calls * load.Records
 	r.result.P50, r.result.P99, r.result.Max = r.percentile(0.5), r.percentile(0.99), r.percentile(1)
