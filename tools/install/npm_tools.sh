@@ -12,7 +12,13 @@ mkdir -p "${QUORUM_TOOLS}"
 exec 9>"${tools}.lock"
 flock 9
 if [[ ! -f "${tools}/complete" ]]; then
-  command -v npm >/dev/null || install_packages npm
+  # Debian's Node.js is too old, so install_packages would not help.
+  node_version="$(node --version 2>/dev/null)" || node_version=v0
+  node_version="${node_version#v}"
+  if ((${node_version%%.*} < 26)) || ! command -v npm >/dev/null; then
+    echo "dev: this needs Node.js 26 or newer, with npm; install it first" >&2
+    exit "${CANNOT_RUN}"
+  fi
   echo "dev: installing npm tools into ${tools}" >&2
   rm -rf "${tools}"
   mkdir -p "${tools}"
