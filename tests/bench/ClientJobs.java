@@ -75,7 +75,7 @@ final class ClientJobs {
       Producer producer, Job job, IntFunction<ByteString> key, IntFunction<ByteString> value) {
     var writer = producer.partition(0);
     for (int number = 0; number < job.count; number++) {
-      var unused = writer.send(List.of(NewRecord.of(key.apply(number), value.apply(number))));
+      var _ = writer.send(List.of(NewRecord.of(key.apply(number), value.apply(number))));
     }
     producer.flush();
     job.add(job.count);

@@ -92,7 +92,7 @@ final class ClientLoad {
     Loop.Call call =
         done -> {
           Writer writer = idle.remove();
-          var unused =
+          var _ =
               send(writer, load.records())
                   .whenComplete(
                       (nothing, error) -> {

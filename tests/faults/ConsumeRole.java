@@ -33,7 +33,7 @@ final class ConsumeRole {
     }
     Member member =
         client.consume(driver.topic, driver.topic + "-group", consume.build(), this::handle);
-    var unused = driver.inputEnded.thenRun(member::close);
+    var _ = driver.inputEnded.thenRun(member::close);
     member.await();
   }
 

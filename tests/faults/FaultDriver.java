@@ -149,7 +149,7 @@ final class FaultDriver {
         case "return" -> returning.countDown();
         case "stop" -> {
           // The member closes in the thread that completes the future, and that may take long.
-          var unused = inputEnded.completeAsync(() -> true);
+          var _ = inputEnded.completeAsync(() -> true);
         }
         case "sync" -> syncs.release();
         default -> calls.add(line);
@@ -180,7 +180,7 @@ final class FaultDriver {
             .stopAtFailure(has("stop-at-failure"))
             .leaveOnHang(has("leave-stuck"));
     Member member = client.lead(topic, lead.build(), this::work);
-    var unused = inputEnded.thenRun(member::close);
+    var _ = inputEnded.thenRun(member::close);
     member.await();
   }
 
@@ -246,7 +246,7 @@ final class FaultDriver {
     Writer writer =
         has("deadline") ? shard.withTimeout(Duration.ofMillis(options.get("deadline"))) : shard;
     if (has("oversized")) {
-      var unused = shard.send(List.of(NewRecord.of("big", "x".repeat(2 << 20))));
+      var _ = shard.send(List.of(NewRecord.of("big", "x".repeat(2 << 20))));
     }
     try {
       writer.put("n", (number(shard) + 1) + " " + shard.token().offset());
@@ -291,7 +291,7 @@ final class FaultDriver {
         int number = i;
         window.acquire();
         var sent = writer.send(records).whenComplete((done, e) -> sayOutcome(number, done, e));
-        var unused = sent.whenComplete((done, e) -> window.release());
+        var _ = sent.whenComplete((done, e) -> window.release());
         continue;
       }
       try {
@@ -403,12 +403,11 @@ final class FaultDriver {
   }
 
   private static void sayFailure(String start, QuorumException error) {
-    if (error instanceof ConflictException) {
-      say(start, "conflict");
-    } else if (error instanceof LockLostException) {
-      say(start, "lost");
-    } else {
-      say(start, error instanceof RefusedException ? "refused" : "unknown", error.getMessage());
+    switch (error) {
+      case ConflictException _ -> say(start, "conflict");
+      case LockLostException _ -> say(start, "lost");
+      case RefusedException _ -> say(start, "refused", error.getMessage());
+      default -> say(start, "unknown", error.getMessage());
     }
   }
 

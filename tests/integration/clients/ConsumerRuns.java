@@ -51,7 +51,7 @@ public class ConsumerRuns {
       if (value.equals("bad")) {
         throw new IllegalStateException("the record is bad");
       } else if (value.equals("hang")) {
-        var unused = batch.awaitLoss(Duration.ofDays(1));
+        var _ = batch.awaitLoss(Duration.ofDays(1));
       } else if (value.equals("nap")) {
         Thread.sleep(100);
       }

@@ -137,7 +137,7 @@ class PageTest(Case):
         (self.project / "pom.xml").write_text(pom)
         shutil.rmtree(self.project / "target", ignore_errors=True)
         run(command("compile"), self.project, **self.environment)
-        java = command("java -cp").replace("java", f"exec java {' '.join(JVM_FLAGS)}", 1)
+        java = command("java --").replace("java", f"exec java {' '.join(JVM_FLAGS)}", 1)
         self.assertEqual(run(java.replace("Controller", "Orders"), self.project),
                          "tail: paid\ntable: paid\n")
         self.assertEqual(run(java.replace("Controller", "Visits"), self.project),
@@ -153,6 +153,8 @@ class PageTest(Case):
         controller.wait()
         self.assertCountEqual(controller.lines, [f"owner {owner} of partition {p}" for p in "01"])
         self.assertNotIn("Exception", controller.errors())
+        # The page's options remove the JVM's warnings about native code and Unsafe.
+        self.assertNotIn("has been called", controller.errors())
         if owner == 1:
             plane = self.start("env", f"--chdir={self.project}", "bash", "-c",
                                java.replace("Controller", "Tenants"))

@@ -59,6 +59,6 @@ public class Pipeline {
     }
     // One append: the log gets both records or neither. If it fails, the shard ends.
     var result = new NewRecord(entry.key(), value, List.of(), null);
-    var unused = shard.send(List.of(result, NewRecord.of(POSITION_KEY, JSON.toJson(position))));
+    var _ = shard.send(List.of(result, NewRecord.of(POSITION_KEY, JSON.toJson(position))));
   }
 }

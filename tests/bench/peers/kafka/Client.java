@@ -336,7 +336,7 @@ final class Client {
       }
     };
     for (int i = 0; i < records; i++) {
-      var unused = producer.send(nextRecord(partition), callback);
+      var _ = producer.send(nextRecord(partition), callback);
     }
   }
 }

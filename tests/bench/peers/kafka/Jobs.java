@@ -51,7 +51,7 @@ final class Jobs {
   }
 
   private void send(String topic, int bytes, Job job) throws Exception {
-    var producer = producers.computeIfAbsent(topic, unused -> newProducer());
+    var producer = producers.computeIfAbsent(topic, _ -> newProducer());
     List<byte[]> values = valuesBySize.computeIfAbsent(bytes, Job::values);
     var failure = new AtomicReference<Exception>();
     Callback delivered =
@@ -62,7 +62,7 @@ final class Jobs {
         };
     for (int i = 0; i < job.count; i++) {
       byte[] value = values.get(i % values.size());
-      var unused =
+      var _ =
           producer.send(new ProducerRecord<>(topic, 0, keys[i % keys.length], value), delivered);
     }
     producer.flush();

@@ -29,7 +29,7 @@ public final class Member {
     // The log refuses the append if this member was replaced meanwhile. Then `lost` follows.
     var log = LogServiceGrpc.newBlockingStub(channel);
     var request = append.build();
-    var unused = ForkJoinPool.commonPool().submit(() -> QuorumLog.retry(log::append, request));
+    var _ = ForkJoinPool.commonPool().submit(() -> QuorumLog.retry(log::append, request));
   }
 
   static void end(Holding held) {

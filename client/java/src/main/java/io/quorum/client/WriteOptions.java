@@ -85,7 +85,7 @@ public final class WriteOptions {
         throw new IllegalArgumentException("a write takes one condition; a Txn takes several");
       }
       // A bad condition throws here, and not at the write.
-      var unused = only.apply(ByteString.EMPTY);
+      var _ = only.apply(ByteString.EMPTY);
       condition = only;
       return this;
     }

@@ -61,7 +61,7 @@ class BadPodTest {
     try (var first = new ScriptedNode(1, keys);
         var second = new ScriptedNode(2, keys, "127.0.0.2", first.port());
         var third = new ScriptedNode(3, keys, "127.0.0.3", first.port())) {
-      var unused = nodeOfFirstCall(QuorumClient.builder("pods:" + first.port()).direct(true));
+      var _ = nodeOfFirstCall(QuorumClient.builder("pods:" + first.port()).direct(true));
       assertEquals(1, first.connections.get() + second.connections.get() + third.connections.get());
     }
   }

@@ -27,7 +27,7 @@ class ConsumeSnapshotTest {
     node = new ScriptedNode();
     client = QuorumClient.builder(node.address()).timeout(KeysFixture.WAIT).connect();
     var options = ConsumeOptions.builder().onError(errors::add).build();
-    var unused = client.consume("t", "group", options, batch -> {});
+    var _ = client.consume("t", "group", options, batch -> {});
     var caughtUp = TailResponse.newBuilder();
     caughtUp.getProgressBuilder().setNextOffset(0);
     ScriptedNode.show(node.tails.take(), caughtUp);
@@ -39,7 +39,7 @@ class ConsumeSnapshotTest {
     // Otherwise close would wait for a position that nobody commits.
     Thread.currentThread().interrupt();
     client.close();
-    var unused = Thread.interrupted();
+    var _ = Thread.interrupted();
     node.close();
   }
 

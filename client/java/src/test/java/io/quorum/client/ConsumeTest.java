@@ -299,7 +299,7 @@ class ConsumeTest extends DevNodeFixture {
         batch -> {
           member.get().close();
           // The answer to any call comes after the loop has begun to close the member.
-          var unused = client.owners(group(), topic);
+          var _ = client.owners(group(), topic);
           throw new IOException("the pool is closed");
         };
     member.complete(client.consume(topic, group(), untilEnd(Start.earliest()), handler));

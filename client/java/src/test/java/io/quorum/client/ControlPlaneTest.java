@@ -25,18 +25,15 @@ class ControlPlaneTest extends DevNodeFixture {
     kv.put("n", "0");
     shard.table().sync();
     var api =
-        CompletableFuture.runAsync(
-            () ->
-                incrementFiftyTimes(
-                    () -> {
-                      ByteString old = kv.get("n").orElseThrow().value();
-                      kv.put("n", next(old), WriteOptions.builder().ifValue(old).build());
-                    }));
-    incrementFiftyTimes(
-        () -> {
-          Optional<ByteString> old = shard.table().get("n");
-          shard.compareAndSet("n", old, next(old.orElseThrow()));
-        });
+        CompletableFuture.runAsync(() ->
+            incrementFiftyTimes(() -> {
+              ByteString old = kv.get("n").orElseThrow().value();
+              kv.put("n", next(old), WriteOptions.builder().ifValue(old).build());
+            }));
+    incrementFiftyTimes(() -> {
+      Optional<ByteString> old = shard.table().get("n");
+      shard.compareAndSet("n", old, next(old.orElseThrow()));
+    });
     api.get();
     assertEquals("100", kv.get("n").orElseThrow().value().toStringUtf8());
     assertTrue(shard.held());
@@ -48,12 +45,11 @@ class ControlPlaneTest extends DevNodeFixture {
     Shard shard = own();
     var done = new AtomicBoolean();
     var busy =
-        CompletableFuture.runAsync(
-            () -> {
-              do {
-                client.kv(topic).put("noise", "x");
-              } while (!done.get());
-            });
+        CompletableFuture.runAsync(() -> {
+          do {
+            client.kv(topic).put("noise", "x");
+          } while (!done.get());
+        });
     try {
       shard.compareAndSet("n", Optional.empty(), "0");
       for (int i = 0; i < 50; i++) {
@@ -122,7 +118,7 @@ class ControlPlaneTest extends DevNodeFixture {
   private Shard own() throws Exception {
     var granted = new CompletableFuture<Shard>();
     var options = LeadOptions.builder().member("owner").stopAtFailure(true).build();
-    var unused = client.lead(topic, options, granted::complete);
+    var _ = client.lead(topic, options, granted::complete);
     return granted.get();
   }
 

@@ -47,7 +47,7 @@ class DevNodeTest extends DevNodeFixture {
     // Several times the read-ahead of a tail.
     ByteString value = ByteString.copyFrom(new byte[10_000]);
     for (int i = 0; i < 3000; i++) {
-      var unused =
+      var _ =
           producer.partition(0).send(List.of(NewRecord.of(ByteString.copyFromUtf8("" + i), value)));
     }
     producer.flush();
@@ -136,10 +136,10 @@ class DevNodeTest extends DevNodeFixture {
             client.tail(topic, 0, Start.from(behind), resets),
             client.tail(topic, 0, Start.earliest()))) {
       List<TailEvent> events = tail.poll(WAIT);
-      while (!(events.get(events.size() - 1) instanceof TailEvent.Entry)) {
+      while (!(events.getLast() instanceof TailEvent.Entry)) {
         events = Stream.concat(events.stream(), tail.poll(WAIT).stream()).toList();
       }
-      assertEquals(kept, ((TailEvent.Entry) events.get(events.size() - 1)).offset());
+      assertEquals(kept, ((TailEvent.Entry) events.getLast()).offset());
     }
   }
 
@@ -150,7 +150,7 @@ class DevNodeTest extends DevNodeFixture {
     Table table = client.table(topic, 0);
     KV.Watch watch = client.kv(topic).watch("");
     assertEquals(1, watch.take().rows().size());
-    var unused =
+    var _ =
         AdminServiceGrpc.newBlockingStub(client.channel())
             .deleteTopic(DeleteTopicRequest.newBuilder().setName(topic).build());
     assertThrows(
@@ -255,7 +255,7 @@ class DevNodeTest extends DevNodeFixture {
               started.countDown();
               shard.awaitEnd();
               for (int i = 0; i < 1000; i++) {
-                var unused = shard.send(List.of(NewRecord.of("k" + i, "")));
+                var _ = shard.send(List.of(NewRecord.of("k" + i, "")));
               }
             });
     started.await();
@@ -327,7 +327,7 @@ class DevNodeTest extends DevNodeFixture {
         Optional.of(WAIT), kv.put("k", "", WriteOptions.builder().ttl(WAIT).build()).ttl());
     assertThrows(RefusedException.class, () -> kv.put("k", "x".repeat(3 << 20)));
 
-    var unused =
+    var _ =
         AdminServiceGrpc.newBlockingStub(client.channel())
             .deleteTopic(DeleteTopicRequest.newBuilder().setName(topic).build());
     client.createTopic(topic, 2, Map.of("cleanup.policy", "compact"));

@@ -24,10 +24,10 @@ class GatheringTest {
     try (var node = new ScriptedNode();
         var client = QuorumClient.builder(node.address()).batchBytes(2 << 20).connect()) {
       var writer = client.producer("t").partition(0);
-      var unused = writer.send(List.of(NewRecord.of("a", "")));
+      var _ = writer.send(List.of(NewRecord.of("a", "")));
       var first = node.next();
       for (String key : List.of("b", "c", "d", "e")) {
-        unused = writer.send(List.of(NewRecord.of(key, "x".repeat(600 << 10))));
+        var _ = writer.send(List.of(NewRecord.of(key, "x".repeat(600 << 10))));
       }
       first.commit(0);
       node.expect("1/0/1 [b, c, d]").commit(1);
@@ -48,12 +48,12 @@ class GatheringTest {
       }
       var held = new ArrayList<ScriptedNode.Batch>();
       for (int partition = 0; partition < inFlight; partition++) {
-        var unused = producer.partition(partition).send(records);
+        var _ = producer.partition(partition).send(records);
         held.add(node.next());
         assertFalse(held.get(partition).exchange().unary(), "an attempt has timed out");
       }
       for (int partition = inFlight; partition < inFlight + 2; partition++) {
-        var unused = producer.partition(partition).send(records);
+        var _ = producer.partition(partition).send(records);
         Thread.sleep(50);
       }
       held.forEach(batch -> batch.commit(1));

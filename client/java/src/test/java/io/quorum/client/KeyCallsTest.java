@@ -123,7 +123,7 @@ class KeyCallsTest extends KeysFixture {
   @Test
   void leaseWaitsForStampOnlyBriefly() throws Exception {
     for (int slot = 0; slot < 64; slot++) {
-      var unused = put();
+      var _ = put();
     }
     while (keys.producers.get() < 64) {
       keys.commits.take();

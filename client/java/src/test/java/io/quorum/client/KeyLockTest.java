@@ -178,18 +178,17 @@ class KeyLockTest extends KeysFixture {
 
   private Future<Boolean> lock(int ttlSeconds) {
     var options = LockOptions.builder().ttl(Duration.ofSeconds(ttlSeconds)).build();
-    return start(
-        () -> {
-          caller.complete(Thread.currentThread());
-          kv.lock(
-              "k",
-              options,
-              lock -> {
-                entered.complete(lock);
-                leave.get();
-              });
-          return true;
-        });
+    return start(() -> {
+      caller.complete(Thread.currentThread());
+      kv.lock(
+          "k",
+          options,
+          lock -> {
+            entered.complete(lock);
+            leave.get();
+          });
+      return true;
+    });
   }
 
   /** Commits all writes until the function runs. A busy machine may need more than one. */

@@ -125,11 +125,10 @@ class LockQueueTest extends KeysFixture {
   }
 
   private Future<Boolean> lock(LockOptions.Builder options) {
-    return start(
-        () -> {
-          kv.lock("k", options.ttl(Duration.ofMinutes(10)).build(), lock -> {});
-          return true;
-        });
+    return start(() -> {
+      kv.lock("k", options.ttl(Duration.ofMinutes(10)).build(), lock -> {});
+      return true;
+    });
   }
 
   private void finish(Turn turn, Future<Boolean> call) throws Exception {

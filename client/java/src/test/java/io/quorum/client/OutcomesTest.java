@@ -63,7 +63,7 @@ class OutcomesTest {
     } catch (QuorumException expected) {
       // The tests have checked the futures.
     }
-    var unused = Thread.interrupted();
+    var _ = Thread.interrupted();
     node.close();
   }
 
@@ -268,8 +268,8 @@ class OutcomesTest {
       // The library itself refuses this, so each future has failed before it is read.
       var huge = List.of(NewRecord.ofValue(ByteString.copyFrom(new byte[17 << 20])));
       lateReaders.forEach(reader -> reader.accept(writer.send(huge)));
-      var unused = send(writer, "b");
-      assertThrows(TimeoutException.class, () -> unused.get(0, SECONDS));
+      var second = send(writer, "b");
+      assertThrows(TimeoutException.class, () -> second.get(0, SECONDS));
       node.next().refuse("RECORD_TOO_LARGE");
       assertTrue(log.take().endsWith("(1 in all); the first was to t:0: RECORD_TOO_LARGE: "));
     }

@@ -354,32 +354,31 @@ final class ScriptedNode implements AutoCloseable {
 
     @Override
     public StreamObserver<LeadRequest> lead(StreamObserver<LeadResponse> answers) {
-      return onEach(
-          request -> {
-            var answer = LeadResponse.newBuilder();
-            if (request.hasJoin()) {
-              var joined = answer.getJoinedBuilder().setTopicId(7);
-              joined.getTimeoutBuilder().setSeconds(600);
-              joined.getHeartbeatIntervalBuilder().setSeconds(60);
-              answers.onNext(answer.build());
-              if (leaderless) {
-                return;
-              }
-              answer
-                  .getGrantBuilder()
-                  .addPartitionsBuilder()
-                  .setProducerId(9)
-                  .setToken(1)
-                  .setDataEnd(logEnd);
-              answers.onNext(answer.build());
-              leads.add(new Exchange<>(request, answers, false));
-            } else if (request.hasHeartbeat() && answersHeartbeats) {
-              answer.getAliveBuilder().setNumber(request.getHeartbeat().getNumber());
-              answers.onNext(answer.build());
-            } else if (answersLeave ? request.hasLeave() : request.hasRelease()) {
-              answers.onCompleted();
-            }
-          });
+      return onEach(request -> {
+        var answer = LeadResponse.newBuilder();
+        if (request.hasJoin()) {
+          var joined = answer.getJoinedBuilder().setTopicId(7);
+          joined.getTimeoutBuilder().setSeconds(600);
+          joined.getHeartbeatIntervalBuilder().setSeconds(60);
+          answers.onNext(answer.build());
+          if (leaderless) {
+            return;
+          }
+          answer
+              .getGrantBuilder()
+              .addPartitionsBuilder()
+              .setProducerId(9)
+              .setToken(1)
+              .setDataEnd(logEnd);
+          answers.onNext(answer.build());
+          leads.add(new Exchange<>(request, answers, false));
+        } else if (request.hasHeartbeat() && answersHeartbeats) {
+          answer.getAliveBuilder().setNumber(request.getHeartbeat().getNumber());
+          answers.onNext(answer.build());
+        } else if (answersLeave ? request.hasLeave() : request.hasRelease()) {
+          answers.onCompleted();
+        }
+      });
     }
   }
 }

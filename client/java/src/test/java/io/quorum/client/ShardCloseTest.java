@@ -47,12 +47,11 @@ class ShardCloseTest {
     var granted = new CompletableFuture<Shard>();
     var closing = new CompletableFuture<Boolean>();
     var closed = closing.thenRun(client::close);
-    lead(
-        shard -> {
-          var unused = send(shard, "a");
-          granted.complete(shard);
-          closing.complete(true);
-        });
+    lead(shard -> {
+      var _ = send(shard, "a");
+      granted.complete(shard);
+      closing.complete(true);
+    });
     var batch = node.expect("9/0/0 [a]");
     awaitRefusals(granted.get());
     batch.refuse("ACCESS_DENIED");
@@ -78,11 +77,10 @@ class ShardCloseTest {
     node.answersLeave = true;
     var granted = new CompletableFuture<Shard>();
     var thread = new CompletableFuture<Thread>();
-    lead(
-        shard -> {
-          thread.complete(Thread.currentThread());
-          granted.complete(shard);
-        });
+    lead(shard -> {
+      thread.complete(Thread.currentThread());
+      granted.complete(shard);
+    });
     thread.get().join();
     var sent = send(granted.get(), "a");
     var batch = node.expect("9/0/0 [a]");
@@ -96,12 +94,11 @@ class ShardCloseTest {
   @Test
   void functionMaySendAfterRevokeAndCloseReportsTheFailure() throws Exception {
     var started = new CompletableFuture<Boolean>();
-    lead(
-        shard -> {
-          started.complete(true);
-          shard.awaitEnd();
-          var unused = send(shard, "last");
-        });
+    lead(shard -> {
+      started.complete(true);
+      shard.awaitEnd();
+      var _ = send(shard, "last");
+    });
     started.get();
     var closed = CompletableFuture.runAsync(client::close);
     assertThrows(TimeoutException.class, () -> closed.get(300, MILLISECONDS));
@@ -114,7 +111,7 @@ class ShardCloseTest {
 
   @Test
   void closeGivesUpOpenSendAfterTimeoutOfClient() throws Exception {
-    var unused = send(own(), "a");
+    var _ = send(own(), "a");
     node.expect("9/0/0 [a]");
     failure(UnknownOutcomeException.class, CompletableFuture.runAsync(client::close));
   }
@@ -144,17 +141,16 @@ class ShardCloseTest {
   }
 
   private void lead(ShardFunction function) {
-    var unused = client.lead("t", LeadOptions.builder().noTable(true).build(), function);
+    var _ = client.lead("t", LeadOptions.builder().noTable(true).build(), function);
   }
 
   /** Returns a shard whose function runs until its end. */
   private Shard own() throws Exception {
     var granted = new CompletableFuture<Shard>();
-    lead(
-        shard -> {
-          granted.complete(shard);
-          shard.awaitEnd();
-        });
+    lead(shard -> {
+      granted.complete(shard);
+      shard.awaitEnd();
+    });
     return granted.get();
   }
 

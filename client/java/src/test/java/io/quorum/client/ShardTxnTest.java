@@ -48,7 +48,7 @@ class ShardTxnTest {
     var granted = new CompletableFuture<Shard>();
     var options =
         LeadOptions.builder().stopAtFailure(stopAtFailure).onError(reported::complete).build();
-    var unused = client.lead("t", options, granted::complete);
+    var _ = client.lead("t", options, granted::complete);
     table = node.tails.take();
     show(record(0, 1, "k", "old"));
     shard = granted.get();
@@ -162,11 +162,10 @@ class ShardTxnTest {
     lead(false);
     var caller = new CompletableFuture<Thread>();
     var update =
-        start(
-            () -> {
-              caller.complete(Thread.currentThread());
-              return shard.compareAndSet("k", OLD, "new");
-            });
+        start(() -> {
+          caller.complete(Thread.currentThread());
+          return shard.compareAndSet("k", OLD, "new");
+        });
     keys.commits.take().reply(committed(1));
     // Of the call's waits, only that for the table has a limit.
     while (caller.get().getState() != Thread.State.TIMED_WAITING) {
@@ -180,7 +179,7 @@ class ShardTxnTest {
   @Test
   void txnFollowsEarlierSendAndNeverPassesItsFailure() throws Exception {
     lead(false);
-    var unused = shard.send(List.of(NewRecord.of("a", "")));
+    var _ = shard.send(List.of(NewRecord.of("a", "")));
     var update = update();
     var batch = node.expect("9/0/0 [a]");
     assertNull(keys.commits.poll(300, MILLISECONDS));

@@ -23,16 +23,15 @@ final class SlowLink implements AutoCloseable {
 
   /** New connections go to the ports in turn. */
   SlowLink(int... ports) throws IOException {
-    start(
-        () -> {
-          for (int turn = 0; ; turn++) {
-            Socket near = listener.accept();
-            var far = new Socket(InetAddress.getLoopbackAddress(), ports[turn % ports.length]);
-            sockets.addAll(List.of(near, far));
-            start(() -> pump(near, far));
-            start(() -> pump(far, near));
-          }
-        });
+    start(() -> {
+      for (int turn = 0; ; turn++) {
+        Socket near = listener.accept();
+        var far = new Socket(InetAddress.getLoopbackAddress(), ports[turn % ports.length]);
+        sockets.addAll(List.of(near, far));
+        start(() -> pump(near, far));
+        start(() -> pump(far, near));
+      }
+    });
   }
 
   String address() {
@@ -73,14 +72,13 @@ final class SlowLink implements AutoCloseable {
 
   private static void start(Task task) {
     var thread =
-        new Thread(
-            () -> {
-              try {
-                task.run();
-              } catch (IOException | InterruptedException expected) {
-                // A socket was closed.
-              }
-            });
+        new Thread(() -> {
+          try {
+            task.run();
+          } catch (IOException | InterruptedException expected) {
+            // A socket was closed.
+          }
+        });
     thread.setDaemon(true);
     thread.start();
   }

@@ -74,7 +74,7 @@ class SlowLinkTest {
     } catch (QuorumException expected) {
       // The tests have checked the futures.
     }
-    var unused = Thread.interrupted();
+    var _ = Thread.interrupted();
     link.close();
     otherLink.close();
     node.close();

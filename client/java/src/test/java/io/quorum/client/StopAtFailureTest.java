@@ -57,7 +57,7 @@ class StopAtFailureTest extends DevNodeFixture {
       var refused = assertThrows(RefusedException.class, () -> shard.put("large", large));
       assertEquals("RECORD_TOO_LARGE", refused.reason());
       assertEquals(stops, shard.ended());
-      var unused = send(shard, "a", 0).exceptionally(error -> null).join();
+      var _ = send(shard, "a", 0).exceptionally(error -> null).join();
     }
     assertEquals(stops ? List.of() : List.of("a"), keys());
   }
@@ -70,7 +70,7 @@ class StopAtFailureTest extends DevNodeFixture {
       var member =
           scripted.lead("t", LeadOptions.builder().noTable(true).build(), granted::complete);
       Shard shard = granted.get();
-      var unused = send(shard, "a", 0);
+      var _ = send(shard, "a", 0);
       node.expect("9/0/0 [a]");
       refusal(send(shard.withTimeout(Duration.ofMillis(20)), "b", 0));
       assertTrue(shard.ended());
@@ -97,7 +97,7 @@ class StopAtFailureTest extends DevNodeFixture {
   void laterSendsOfProducerGoOnByDefault() {
     client.createTopic(topic, 1, Map.of());
     Producer producer = client.producer(topic);
-    var unused = sendAroundLarge(producer.partition(0), 9);
+    var _ = sendAroundLarge(producer.partition(0), 9);
     assertThrows(RefusedException.class, producer::close);
     assertEquals(List.of("a", "b", "c"), keys());
   }

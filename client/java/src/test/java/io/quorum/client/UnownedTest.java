@@ -16,7 +16,7 @@ class UnownedTest {
         var client = QuorumClient.builder(node.address()).timeout(KeysFixture.WAIT).connect()) {
       node.answersHeartbeats = false;
       var options = LeadOptions.builder().noTable(true).build();
-      var unused = client.lead("t", options, Shard::awaitEnd);
+      var _ = client.lead("t", options, Shard::awaitEnd);
       var coordinator = node.leads.take().answers();
       coordinator.onNext(unowned(1));
       coordinator.onNext(

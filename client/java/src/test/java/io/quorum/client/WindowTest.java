@@ -45,7 +45,7 @@ class WindowTest {
     } catch (QuorumException expected) {
       // The tests have checked the futures.
     }
-    var unused = Thread.interrupted();
+    var _ = Thread.interrupted();
     node.close();
   }
 
@@ -152,11 +152,10 @@ class WindowTest {
   @Test
   void closeWaitsForFullWindow() throws Exception {
     var closed =
-        ScriptedKeys.start(
-            () -> {
-              producer.close();
-              return true;
-            });
+        ScriptedKeys.start(() -> {
+          producer.close();
+          return true;
+        });
     for (int i = 0; i < 5; i++) {
       assertFalse(closed.isDone());
       held.get(i).commit(10 + i);
@@ -170,7 +169,7 @@ class WindowTest {
   void interruptedCloseLeavesOnlySentBatchesUnknown() {
     Thread.currentThread().interrupt();
     assertThrows(UnknownOutcomeException.class, producer::close);
-    var unused = Thread.interrupted();
+    var _ = Thread.interrupted();
     sent.subList(0, 5).forEach(future -> failure(UnknownOutcomeException.class, future));
     failure(RefusedException.class, sent.get(5));
   }
@@ -206,7 +205,7 @@ class WindowTest {
       producer = client.producer("t");
       Writer writer = producer.partition(0).withTimeout(timeout);
       long began = System.nanoTime();
-      var unused = writer.send(List.of(NewRecord.of("credit", "x".repeat(1000))));
+      var _ = writer.send(List.of(NewRecord.of("credit", "x".repeat(1000))));
       var first = node.next();
       KEYS.forEach(key -> sent.add(writer.send(List.of(NewRecord.of(key, "")))));
       first.commit(0);

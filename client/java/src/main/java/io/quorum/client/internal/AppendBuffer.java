@@ -170,9 +170,11 @@ final class AppendBuffer {
     }
     lost.removeIf(send -> send.future.wasRead());
     if (!lost.isEmpty()) {
-      String text = "a send has failed, and nobody awaits it (%d in all); the first was to %s: %s";
       FailedSend first = lost.get(0);
-      Log.write(Level.ERROR, text.formatted(lost.size(), first.place, first.error.getMessage()));
+      Log.write(
+          Level.ERROR,
+          "a send has failed, and nobody awaits it (%d in all); the first was to %s: %s"
+              .formatted(lost.size(), first.place, first.error.getMessage()));
     }
   }
 
@@ -243,7 +245,7 @@ final class AppendBuffer {
     }
     for (Append append : open) {
       try {
-        var unused = append.outcome.await(() -> {});
+        var _ = append.outcome.await(() -> {});
       } catch (QuorumException e) {
         error = append.awaited ? error : graver(error, e);
       }
@@ -303,7 +305,7 @@ final class AppendBuffer {
               .toRefusal();
         }
         long waitMs = append.equals(waiting.peek()) ? Math.min(leftMs, ROOM_POLL_MS) : leftMs;
-        var unused = room.await(waitMs, MILLISECONDS);
+        var _ = room.await(waitMs, MILLISECONDS);
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();

@@ -59,8 +59,10 @@ final class BlockedWatch {
       warnedAtLook = looks;
       var first = obstacles.entrySet().iterator().next();
       String others = obstacles.size() > 1 ? " and " + (obstacles.size() - 1) + " more" : "";
-      String text = "the member of %s is blocked on %s%s: %s";
-      Log.write(Level.WARNING, text.formatted(topic, first.getKey(), others, first.getValue()));
+      Log.write(
+          Level.WARNING,
+          "the member of %s is blocked on %s%s: %s"
+              .formatted(topic, first.getKey(), others, first.getValue()));
     }
   }
 

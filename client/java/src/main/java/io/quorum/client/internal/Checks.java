@@ -98,7 +98,7 @@ public final class Checks {
     if (requireNonNull(duration, name).isNegative() || duration.isZero()) {
       throw new IllegalArgumentException(name + " must be positive, but is " + duration);
     }
-    return Math.max(1, Math.min(MILLISECONDS.convert(duration), Time.NEVER));
+    return Math.clamp(MILLISECONDS.convert(duration), 1, Time.NEVER);
   }
 
   /** The limit of a wait. As in the JDK, zero or less means no wait. */

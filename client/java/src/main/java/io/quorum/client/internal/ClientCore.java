@@ -99,11 +99,10 @@ public final class ClientCore implements QuorumClient {
             .setName(Checks.name("name", name))
             .setPartitions(partitions);
     requireNonNull(config, "config")
-        .forEach(
-            (key, value) ->
-                request.putConfig(
-                    requireNonNull(key, "a key of config"),
-                    requireNonNull(value, () -> "config " + key)));
+        .forEach((key, value) ->
+            request.putConfig(
+                requireNonNull(key, "a key of config"),
+                requireNonNull(value, () -> "config " + key)));
     long deadline = Time.now() + timeoutMs;
     try {
       Requests.createTopic(cluster, request.build()).await(timeoutMs);
@@ -260,11 +259,10 @@ public final class ClientCore implements QuorumClient {
     var outcome = new Outcome<Connection>();
     var retry = new Retry(cluster);
     EventLoop.Timer deadline = loop.newTimer();
-    loop.execute(
-        () -> {
-          deadline.set(limitMs, () -> outcome.fail(retry.timeout().with(Failure.Effect.REFUSED)));
-          findNode(retry, outcome);
-        });
+    loop.execute(() -> {
+      deadline.set(limitMs, () -> outcome.fail(retry.timeout().with(Failure.Effect.REFUSED)));
+      findNode(retry, outcome);
+    });
     try {
       return outcome.await(loop);
     } finally {

@@ -286,9 +286,8 @@ final class Cursor {
     if (record.getHeadersCount() > 0) {
       headers =
           record.getHeadersList().stream()
-              .map(
-                  header ->
-                      new Header(header.getName(), header.hasValue() ? header.getValue() : null))
+              .map(header ->
+                  new Header(header.getName(), header.hasValue() ? header.getValue() : null))
               .toList();
     }
     return new Values.Entry(

@@ -109,7 +109,7 @@ final class EventLoop implements Executor {
 
   private void runCallback(Runnable task) {
     // An interrupt that one callback leaves behind must not refuse the appends of the next.
-    var unused = Thread.interrupted();
+    var _ = Thread.interrupted();
     guard(task);
   }
 

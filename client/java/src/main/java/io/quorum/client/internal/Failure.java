@@ -129,7 +129,7 @@ record Failure(
             .addDetails(Any.pack(info.build()))
             .addDetails(Any.pack(RetryInfo.getDefaultInstance()));
     var error = StatusProto.toStatusException(status.build());
-    var unused = of(error.getStatus(), Objects.requireNonNull(error.getTrailers()));
+    var _ = of(error.getStatus(), Objects.requireNonNull(error.getTrailers()));
   }
 
   /** Reverses {@link #toRefusal} for a failure that the client itself has found. */

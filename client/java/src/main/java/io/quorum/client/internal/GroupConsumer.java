@@ -82,7 +82,7 @@ final class GroupConsumer {
 
   /** Waits for the first join. */
   Member open() {
-    var unused = client.open(member, GroupMember::open);
+    var _ = client.open(member, GroupMember::open);
     EventLoop.daemon("quorum-consume-" + group.input(), this::supervise).start();
     return member;
   }
@@ -154,7 +154,7 @@ final class GroupConsumer {
     } else if (ends.isEmpty() && Time.now() >= endsDeadline) {
       // The outage that hides an end often leaves partitions of the group unowned too.
       try {
-        var unused = askForEnds(Retry.ATTEMPT_MS);
+        var _ = askForEnds(Retry.ATTEMPT_MS);
       } catch (QuorumException e) {
         client.loop.execute(() -> member.failLater(e));
         client.loop.execute(member::leave);
@@ -192,11 +192,12 @@ final class GroupConsumer {
     }
     // All records of a partition that came later are newer than the call.
     boolean added = partition >= partitionsAtStart;
-    Start start = added && options.start() == Start.latest() ? Start.earliest() : options.start();
+    Start start =
+        added && options.start().equals(Start.latest()) ? Start.earliest() : options.start();
     var context = new PartitionConsumer.Context(group, options, handler, member, feeds, compacted);
     var consumer = new PartitionConsumer(context, shard);
     if (!options.untilEnd()) {
-      var unused = consumer.run(start, InputFeed.NO_END);
+      var _ = consumer.run(start, InputFeed.NO_END);
       return;
     }
     try {

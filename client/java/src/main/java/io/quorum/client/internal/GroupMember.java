@@ -87,15 +87,14 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
 
   /** Waits for the first join. Later ones have no time limit. */
   void open() {
-    loop.execute(
-        () -> {
-          if (!stopped) {
-            deadline.set(client.timeoutMs, () -> abort(session.timeout()));
-            blocked.start();
-            session.start();
-          }
-        });
-    var unused = firstJoin.await(loop);
+    loop.execute(() -> {
+      if (!stopped) {
+        deadline.set(client.timeoutMs, () -> abort(session.timeout()));
+        blocked.start();
+        session.start();
+      }
+    });
+    var _ = firstJoin.await(loop);
   }
 
   @Override
@@ -485,7 +484,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
     if (options.restartOnError()) {
       restart(failed);
     } else {
-      var unused = backoff.onFailure(partition);
+      var _ = backoff.onFailure(partition);
       noteError(failed);
       leave();
     }
@@ -499,28 +498,26 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
 
   private void restart(ShardFailedException failed) {
     long pauseMs = backoff.onFailure(failed.partition());
-    String text = "restarting %s:%d in %d ms: %s";
     Log.write(
         Level.ERROR,
-        text.formatted(topic, failed.partition(), pauseMs, failed.getMessage()),
+        "restarting %s:%d in %d ms: %s"
+            .formatted(topic, failed.partition(), pauseMs, failed.getMessage()),
         failed.getCause());
     notifyUser(failed);
   }
 
   private void notifyUser(ShardFailedException failed) {
     loop.callbacks()
-        .execute(
-            () -> {
-              try {
-                options.onError().accept(failed);
-              } catch (RuntimeException | Error e) {
-                loop.execute(
-                    () -> {
-                      noteError(new ShardFailedException(topic, failed.partition(), e));
-                      leave();
-                    });
-              }
+        .execute(() -> {
+          try {
+            options.onError().accept(failed);
+          } catch (RuntimeException | Error e) {
+            loop.execute(() -> {
+              noteError(new ShardFailedException(topic, failed.partition(), e));
+              leave();
             });
+          }
+        });
   }
 
   // Tables.

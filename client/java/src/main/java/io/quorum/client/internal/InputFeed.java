@@ -133,7 +133,7 @@ final class InputFeed implements TailMultiplexer.Subscriber {
 
   /** Waits in the grant's thread. Returns null at the end, after a failure, or once closed. */
   synchronized @Nullable Step take(int recordsMax) throws InterruptedException {
-    var unused = awaitStep(Time.NEVER);
+    var _ = awaitStep(Time.NEVER);
     Position start = unstoredStart;
     unstoredStart = null;
     if (closed || (start == null && items.isEmpty())) {
@@ -266,11 +266,12 @@ final class InputFeed implements TailMultiplexer.Subscriber {
 
   private void onReset(TailEvent.Reset reset) {
     if (started) {
-      String text = "the records below offset %d were deleted before they were consumed";
       onFailure(
           reset.snapshot()
               ? replacedBelow(reset.offset())
-              : Failure.gone(text.formatted(reset.offset())));
+              : Failure.gone(
+                  "the records below offset %d were deleted before they were consumed"
+                      .formatted(reset.offset())));
     } else if (reset.snapshot()) {
       snapshotEnd = reset.offset();
       skipTo = onSnapshotSkipped == null ? null : position(snapshotEnd, 0);

@@ -61,7 +61,7 @@ final class KeyLock implements KV.Lock, Resource {
     client = keys.client();
     put = Txn.builder().put(key, this.value, ttl).build();
     ttlMs = ttl.toMillis();
-    attemptMs = Math.max(ATTEMPT_MS_MIN, Math.min(ttlMs / 6, Retry.ATTEMPT_MS));
+    attemptMs = Math.clamp(ttlMs / 6, ATTEMPT_MS_MIN, Retry.ATTEMPT_MS);
     TxnRequest.Builder first = keys.address(put).setTurn(turn);
     first.addConditionsBuilder().setBinaryKey(key).setIfAbsent(true);
     claim = new KeyWrite.Claim(client.cluster, first.build(), attemptMs);
@@ -79,7 +79,7 @@ final class KeyLock implements KV.Lock, Resource {
   }
 
   <E extends Exception> void run(KV.LockFunction<E> function) throws E {
-    var unused = client.open(this, lock -> client.loop.execute(this::scheduleRenewal));
+    var _ = client.open(this, lock -> client.loop.execute(this::scheduleRenewal));
     try {
       function.run(this);
     } catch (Throwable thrown) {
@@ -147,7 +147,7 @@ final class KeyLock implements KV.Lock, Resource {
   public boolean awaitEnd(Duration timeout) throws InterruptedException {
     long until = Time.now() + NANOSECONDS.toMillis(Checks.waitNanos(timeout));
     while (held() && Time.now() < until) {
-      var unused = ended.await(Math.min(until, leaseEnd()) - Time.now(), MILLISECONDS);
+      var _ = ended.await(Math.min(until, leaseEnd()) - Time.now(), MILLISECONDS);
     }
     return !held();
   }
@@ -266,7 +266,7 @@ final class KeyLock implements KV.Lock, Resource {
       } catch (UnknownOutcomeException e) {
         inDoubt = true;
       }
-      var unused = plain.awaitUntil(deadline);
+      var _ = plain.awaitUntil(deadline);
       return null;
     } catch (QuorumException e) {
       if (Thread.currentThread().isInterrupted()) {

@@ -53,13 +53,12 @@ final class KeyMirror {
   /** Applies the staged changes. Only the first step may have none. */
   Optional<KV.Changes> publish() {
     var keys = new ArrayList<ByteString>();
-    staged.forEach(
-        (key, next) -> {
-          KV.Entry old = next.isPresent() ? rows.put(key, next.get()) : rows.remove(key);
-          if (old == null || next.isEmpty() || !isRenewal(old, next.get())) {
-            keys.add(key);
-          }
-        });
+    staged.forEach((key, next) -> {
+      KV.Entry old = next.isPresent() ? rows.put(key, next.get()) : rows.remove(key);
+      if (old == null || next.isEmpty() || !isRenewal(old, next.get())) {
+        keys.add(key);
+      }
+    });
     staged.clear();
     if (published && keys.isEmpty()) {
       return Optional.empty();

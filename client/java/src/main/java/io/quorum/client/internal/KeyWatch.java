@@ -107,11 +107,10 @@ final class KeyWatch implements KV.Watch, Resource, Call.Listener<WatchResponse>
       updates.add(new Update(message, synced));
     }
     stream.expectNothing();
-    whenRoom(
-        () -> {
-          stream.requestNext();
-          stream.expect(HEARTBEAT_MS, retry.attemptMs(false));
-        });
+    whenRoom(() -> {
+      stream.requestNext();
+      stream.expect(HEARTBEAT_MS, retry.attemptMs(false));
+    });
   }
 
   @Override

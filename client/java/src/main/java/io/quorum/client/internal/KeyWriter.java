@@ -91,7 +91,7 @@ final class KeyWriter {
   }
 
   private <R> R await(KeyWrite<?, R> write, LeaderHints.@Nullable Key key, long deadline) {
-    var unused = write.within(group).toLeaderOf(key);
+    var _ = write.within(group).toLeaderOf(key);
     return write.awaitUntil(deadline);
   }
 

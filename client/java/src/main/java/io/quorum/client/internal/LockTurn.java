@@ -51,7 +51,7 @@ final class LockTurn implements AutoCloseable {
   /** Precedes the first attempt. Returns whether the call has waited for others. */
   boolean standBack() throws InterruptedException {
     boolean queues = line.front.availablePermits() == 0;
-    var unused = reachFront(hurryAt);
+    var _ = reachFront(hurryAt);
     return queues;
   }
 
@@ -142,7 +142,7 @@ final class LockTurn implements AutoCloseable {
 
     @Override
     long dueMs() {
-      return Math.max(1, Math.min(WAIT_MS_MAX, hurryAt - Time.now()));
+      return Math.clamp(hurryAt - Time.now(), 1, WAIT_MS_MAX);
     }
 
     @Override

@@ -9,11 +9,10 @@ final class OpenTable extends TableReader implements Table, Resource {
   }
 
   void load() {
-    client.loop.execute(
-        () -> {
-          feed.subscription.reportPosition();
-          feed.subscription.start();
-        });
+    client.loop.execute(() -> {
+      feed.subscription.reportPosition();
+      feed.subscription.start();
+    });
     sync();
   }
 

@@ -73,12 +73,11 @@ final class OwnersStream implements OwnersWatch, Resource, Call.Listener<WatchOw
 
   /** Waits for the first state. Only this wait has a time limit. */
   void open() {
-    client.loop.execute(
-        () -> {
-          deadline.set(client.timeoutMs, () -> abort(retry.timeout()));
-          connect();
-        });
-    var unused = first.await(client.loop);
+    client.loop.execute(() -> {
+      deadline.set(client.timeoutMs, () -> abort(retry.timeout()));
+      connect();
+    });
+    var _ = first.await(client.loop);
   }
 
   @Override

@@ -130,18 +130,20 @@ final class PartitionConsumer {
     // The earliest record is inside a snapshot, but a later start has not asked for all records.
     boolean skips = context.compacted && start != Values.Edge.EARLIEST;
     var feed = new InputFeed(context.feeds, input, stopAt, skips ? this::logSkip : null);
-    loop.execute(
-        () -> {
-          feed.open(start);
-          shard.input = feed;
-          shard.whenEnded(feed::close);
-        });
+    loop.execute(() -> {
+      feed.open(start);
+      shard.input = feed;
+      shard.whenEnded(feed::close);
+    });
     return feed;
   }
 
   private void logSkip(long snapshotEnd) {
-    String text = "starting at offset %d, because a snapshot has replaced the earlier changes";
-    Log.write(Level.WARNING, describe(text.formatted(snapshotEnd)));
+    Log.write(
+        Level.WARNING,
+        describe(
+            "starting at offset %d, because a snapshot has replaced the earlier changes"
+                .formatted(snapshotEnd)));
   }
 
   /** Returns whether it has handled each step that it took. */
@@ -222,15 +224,16 @@ final class PartitionConsumer {
     } finally {
       loop.execute(overdue::cancel);
       // With the flag set, no position could be stored.
-      var unused = Thread.interrupted();
+      var _ = Thread.interrupted();
     }
   }
 
   private void logOverdue(long first, long timeoutMs) {
     String text =
-        "the batch from offset %d is still running after %d ms, so a stop or a rebalance may repeat"
-            + " it; if the handler needs that long, raise the group's lead.timeout.ms";
-    Log.write(Level.WARNING, describe(text.formatted(first, timeoutMs)));
+        ("the batch from offset %d is still running after %d ms, so a stop or a rebalance may"
+                + " repeat it; if the handler needs that long, raise the group's lead.timeout.ms")
+            .formatted(first, timeoutMs);
+    Log.write(Level.WARNING, describe(text));
   }
 
   private String blame(InputFeed.Step step, Throwable thrown) {
@@ -248,7 +251,7 @@ final class PartitionConsumer {
   private void store(Position position) {
     ByteString value = ByteString.copyFromUtf8(StoredPosition.format(position));
     try {
-      var unused = shard.put(input.topic(), value);
+      var _ = shard.put(input.topic(), value);
     } catch (QuorumException e) {
       if (FAILURES_OF_TOPIC.contains(e.reason())) {
         loop.execute(() -> member.fail(e));

@@ -105,7 +105,7 @@ final class Requests {
   static List<Position> endsIn(ListOffsetsResponse answer) {
     ListOffsetsResponse.Topic topic = answer.getTopics(0);
     return topic.getPartitionsList().stream()
-        .sorted(Comparator.comparing(ListOffsetsResponse.Partition::getPartition))
+        .sorted(Comparator.comparingInt(ListOffsetsResponse.Partition::getPartition))
         .map(end -> new Position(end.getLatestOffset(), end.getLeaderEpoch(), topic.getTopicId()))
         .toList();
   }

@@ -45,7 +45,7 @@ final class Retry {
 
   /** Returns a limit that leaves a call the time to try a second node. */
   static long firstAttemptMs(long timeoutMs) {
-    return Math.max(ATTEMPT_MS_MIN, Math.min(timeoutMs / 3, ATTEMPT_MS));
+    return Math.clamp(timeoutMs / 3, ATTEMPT_MS_MIN, ATTEMPT_MS);
   }
 
   /** Notes that the stream or member has worked, so that it outlasts an unknown signing key. */
@@ -130,7 +130,7 @@ final class Retry {
     } else if (!(newKey && established) && !failure.is("CREDENTIAL_EXPIRED")) {
       return false;
     }
-    var unused = tokens.reload(cluster.loop.workers());
+    var _ = tokens.reload(cluster.loop.workers());
     return true;
   }
 

@@ -93,12 +93,11 @@ final class Rows implements Cursor.Sink {
         || (loading != null && reached.offset() < position.offset() && !recovered)) {
       return;
     }
-    change(
-        () -> {
-          store = loading != null ? loading : store;
-          batch.forEach(store::apply);
-          position = reached;
-        });
+    change(() -> {
+      store = loading != null ? loading : store;
+      batch.forEach(store::apply);
+      position = reached;
+    });
     loading = null;
     batch = new ArrayList<>();
     checkSize(store);
@@ -108,11 +107,10 @@ final class Rows implements Cursor.Sink {
   void fail(Failure cause) {
     batch = new ArrayList<>();
     loading = null;
-    change(
-        () -> {
-          failure = failure != null ? failure : cause;
-          store = new Store();
-        });
+    change(() -> {
+      failure = failure != null ? failure : cause;
+      store = new Store();
+    });
   }
 
   /** Only the loop may call this. */

@@ -200,7 +200,7 @@ final class Sequencer {
     aheadTimer.cancel();
     if (unknown || batch.isEmpty()) {
       giveUpBatch(cause);
-      var unused = window.settle(this::succeed, cause);
+      var _ = window.settle(this::succeed, cause);
     } else {
       refuseBatch(cause);
     }
@@ -220,7 +220,7 @@ final class Sequencer {
 
   private void resume() {
     if (inDoubt && batch.stream().allMatch(append -> append.outcome.isDecided())) {
-      var unused = takeBatch();
+      var _ = takeBatch();
       stamp = nextEpoch();
     } else if (!inDoubt && batch.stream().anyMatch(append -> Time.now() > append.lastSendAt)) {
       requeue();

@@ -171,14 +171,13 @@ final class ShardTxns {
   /** Returns once the shard is lost. The member reports the cause, if there is one. */
   private void end(@Nullable QuorumException cause) {
     var ended = new Outcome<Boolean>();
-    loop.execute(
-        () -> {
-          try {
-            shard.loseAfter(cause);
-          } finally {
-            ended.succeed(true);
-          }
-        });
-    var unused = ended.await(() -> {});
+    loop.execute(() -> {
+      try {
+        shard.loseAfter(cause);
+      } finally {
+        ended.succeed(true);
+      }
+    });
+    var _ = ended.await(() -> {});
   }
 }

@@ -44,7 +44,7 @@ final class StoredPosition {
       }
       json.endObject();
       // This throws if anything follows the object.
-      var unused = json.peek();
+      var _ = json.peek();
     } catch (IOException | IllegalStateException e) {
       throw new IllegalArgumentException("it is not a JSON object with numbers");
     }

@@ -106,15 +106,14 @@ final class StubRead<Q, R> extends ClientCall<Q, R> {
     long limitMs = retryUntil - Time.now() > attemptMs * 3 / 2 ? attemptMs : Time.NEVER;
     var copy = new Metadata();
     copy.merge(headers);
-    context.run(
-        () -> {
-          var attempt = new StubCall<>(connection, method, options, limitMs);
-          call = attempt;
-          attempt.start(new Attempt(limitMs), copy);
-          attempt.request(2);
-          attempt.sendMessage(requireNonNull(request, "request"));
-          attempt.halfClose();
-        });
+    context.run(() -> {
+      var attempt = new StubCall<>(connection, method, options, limitMs);
+      call = attempt;
+      attempt.start(new Attempt(limitMs), copy);
+      attempt.request(2);
+      attempt.sendMessage(requireNonNull(request, "request"));
+      attempt.halfClose();
+    });
   }
 
   /** Ends the call, unless an attempt is running, which then reports its own end. */
@@ -128,11 +127,10 @@ final class StubRead<Q, R> extends ClientCall<Q, R> {
 
   private void close(Status status, Metadata trailers) {
     context.removeListener(onCancelled);
-    client.loop.execute(
-        () -> {
-          timer.cancel();
-          retry.cancel();
-        });
+    client.loop.execute(() -> {
+      timer.cancel();
+      retry.cancel();
+    });
     requireNonNull(listener).onClose(status, trailers);
   }
 

@@ -218,9 +218,10 @@ final class TailSet implements TailMany, Resource {
     public void onEvent(TailEvent event) {
       if (event instanceof TailEvent.Reset reset && !fresh && !options.resets()) {
         String text =
-            "%s no longer has the records below offset %d; to go on behind a Reset, set resets"
-                + " in TailOptions";
-        overtaken = Failure.gone(text.formatted(cursor.place, reset.offset()));
+            ("%s no longer has the records below offset %d; to go on behind a Reset, set resets"
+                    + " in TailOptions")
+                .formatted(cursor.place, reset.offset());
+        overtaken = Failure.gone(text);
       }
       fresh &= event instanceof TailEvent.Reset || event instanceof TailEvent.SnapshotEnd;
       incoming.add(event);
@@ -236,31 +237,29 @@ final class TailSet implements TailMany, Resource {
       }
       List<TailEvent> news = incoming;
       incoming = new ArrayList<>();
-      update(
-          () -> {
-            received = cursor.position();
-            if (!news.isEmpty()) {
-              long memory = size + (long) EVENT_OVERHEAD * news.size();
-              events.addAll(news);
-              bytes += memory;
-              bufferedBytes += memory;
-              withEvents.add(this);
-            } else if (events.isEmpty()) {
-              polled = received;
-            }
-            if (bufferedBytes >= READ_AHEAD_BYTES) {
-              multiplexer.pause();
-            }
-          });
+      update(() -> {
+        received = cursor.position();
+        if (!news.isEmpty()) {
+          long memory = size + (long) EVENT_OVERHEAD * news.size();
+          events.addAll(news);
+          bytes += memory;
+          bufferedBytes += memory;
+          withEvents.add(this);
+        } else if (events.isEmpty()) {
+          polled = received;
+        }
+        if (bufferedBytes >= READ_AHEAD_BYTES) {
+          multiplexer.pause();
+        }
+      });
     }
 
     @Override
     public void onFailure(Failure cause) {
-      update(
-          () -> {
-            failure = cause.at(cursor.place.topic(), cursor.place.partition());
-            failed.add(this);
-          });
+      update(() -> {
+        failure = cause.at(cursor.place.topic(), cursor.place.partition());
+        failed.add(this);
+      });
     }
 
     private void update(Runnable change) {

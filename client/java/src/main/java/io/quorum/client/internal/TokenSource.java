@@ -53,7 +53,7 @@ public final class TokenSource {
   /** Never blocks. An old token is replaced in the background. */
   String get(Executor workers) {
     if (Time.now() - loadedAt >= REFRESH_MS) {
-      var unused = reload(workers);
+      var _ = reload(workers);
     }
     return token;
   }

@@ -115,13 +115,10 @@ final class TopicProducer implements Producer, Resource {
       int home = Partitioner.partitionIn(topic, key, read.hashedOver());
       if (home != state.partition()) {
         String text =
-            "a key of also belongs to partition %d, but the batch goes to %d, where a get would"
-                + " not find it; keep such keys in one partition, and name it in each get";
-        throw Failure.local(
-                Status.Code.INVALID_ARGUMENT,
-                "INVALID_REQUEST",
-                text.formatted(home, state.partition()))
-            .toRefusal();
+            ("a key of also belongs to partition %d, but the batch goes to %d, where a get would"
+                    + " not find it; keep such keys in one partition, and name it in each get")
+                .formatted(home, state.partition());
+        throw Failure.local(Status.Code.INVALID_ARGUMENT, "INVALID_REQUEST", text).toRefusal();
       }
     }
   }

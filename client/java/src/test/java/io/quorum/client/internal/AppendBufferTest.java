@@ -32,11 +32,10 @@ class AppendBufferTest {
     var senders = new ArrayList<Thread>();
     for (int i = 0; i < 50; i++) {
       senders.add(
-          awaitBlocked(
-              () -> {
-                buffer.admit(append(), true);
-                seen.add(buffer.open().size());
-              }));
+          awaitBlocked(() -> {
+            buffer.admit(append(), true);
+            seen.add(buffer.open().size());
+          }));
     }
     buffer.release(large);
     for (Thread sender : senders) {

@@ -15,12 +15,11 @@ class EventLoopTest {
 
   @Test
   void tasksRunInOrderBehindTheBurst() throws Exception {
-    loop.execute(
-        () -> {
-          loop.executeAfterBurst(note("first"));
-          loop.execute(note("burst"));
-          loop.executeAfterBurst(note("second"));
-        });
+    loop.execute(() -> {
+      loop.executeAfterBurst(note("first"));
+      loop.execute(note("burst"));
+      loop.executeAfterBurst(note("second"));
+    });
     expect("burst", "first", "second");
   }
 
@@ -46,31 +45,28 @@ class EventLoopTest {
 
   @Test
   void crashIsReportedAndSparesOtherTasks() throws Exception {
-    loop.execute(
-        () -> {
-          loop.executeAfterBurst(
-              () -> {
-                throw new IllegalStateException("broken");
-              });
-          loop.executeAfterBurst(note("next"));
-        });
+    loop.execute(() -> {
+      loop.executeAfterBurst(() -> {
+        throw new IllegalStateException("broken");
+      });
+      loop.executeAfterBurst(note("next"));
+    });
     expect("crash: broken", "next");
   }
 
   @Test
   void timerFollowsEarlierTasksAndPassesLongBacklog() throws Exception {
-    loop.execute(
-        () -> {
-          for (int i = 0; i < 3 * Mailbox.BATCH_TASKS_MAX; i++) {
-            loop.execute(() -> {});
-          }
-          loop.execute(note("earlier"));
-          loop.newTimer().set(0, note("timer"));
-          for (int i = 0; i < Mailbox.BATCH_TASKS_MAX; i++) {
-            loop.execute(() -> {});
-          }
-          loop.execute(note("later"));
-        });
+    loop.execute(() -> {
+      for (int i = 0; i < 3 * Mailbox.BATCH_TASKS_MAX; i++) {
+        loop.execute(() -> {});
+      }
+      loop.execute(note("earlier"));
+      loop.newTimer().set(0, note("timer"));
+      for (int i = 0; i < Mailbox.BATCH_TASKS_MAX; i++) {
+        loop.execute(() -> {});
+      }
+      loop.execute(note("later"));
+    });
     expect("earlier", "timer", "later");
   }
 
