@@ -6,8 +6,10 @@
 # The library needs gRPC, Protocol Buffers, abseil, glog and OpenSSL. On Debian 12 these are the
 # packages libgrpc++-dev protobuf-compiler-grpc libabsl-dev libgoogle-glog-dev libssl-dev. The other
 # programs of this repository are built with Bazel, from the same sources.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(quorum_client CXX)
+# No source uses modules, and CMake would not join sources that it scans for them.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 
 find_package(PkgConfig REQUIRED)
 find_package(Protobuf REQUIRED)
@@ -46,7 +48,7 @@ file(GLOB TLS CONFIGURE_DEPENDS ${BASE}/tls/*.cc)
 add_library(quorum_client ${SOURCES} ${TLS} ${BASE}/digest.cc ${BASE}/ids.cc ${BASE}/system_clock.cc
   ${BASE}/grpc_version/channel_credentials.cc ${BASE}/text/byte_source.cc
   ${BASE}/text/line_reader.cc ${BASE}/text/shown.cc ${STUBS})
-target_compile_features(quorum_client PUBLIC cxx_std_17)
+target_compile_features(quorum_client PUBLIC cxx_std_23)
 target_include_directories(quorum_client PUBLIC ${QUORUM_ROOT} ${GENERATED})
 target_link_libraries(quorum_client PUBLIC PkgConfig::GRPC protobuf::libprotobuf absl::base
   absl::strings absl::str_format absl::status absl::statusor absl::time glog::glog OpenSSL::Crypto Threads::Threads)

@@ -55,9 +55,9 @@ def quorum_cc_binary(name, copts = [], features = [], deps = [], precompiled = F
         **kwargs
     )
 
-def quorum_cc_test(name, srcs, deps = [], copts = [], features = [], size = "small", cxx20 = False, **kwargs):
+def quorum_cc_test(name, srcs, deps = [], copts = [], features = [], size = "small", **kwargs):
     """A GoogleTest program. It is linked with the main function of the tests, GoogleMock and glog."""
-    chosen = _profile(cxx20 = cxx20)
+    chosen = _profile()
     native.cc_test(
         name = name,
         size = size,

@@ -1,4 +1,4 @@
-"""Chooses the optimisation, the C++ standard and the precompiled header of a target."""
+"""Chooses the optimisation and the precompiled header of a target."""
 
 # Without optimisation, a unit compiles in about half the time.
 _UNOPTIMISED = ["-O0", "-U_FORTIFY_SOURCE"]
@@ -6,33 +6,25 @@ _UNOPTIMISED = ["-O0", "-U_FORTIFY_SOURCE"]
 # Sources are named relative to the clone, because each sandbox has another path.
 _DEBUG = ["-g", "-fdebug-compilation-dir=."]
 
-# The headers of RocksDB need C++20. The client stays at C++17.
-_CXX20 = ["-std=c++20"]
-
 # What the layering check passes for each source. A precompiled header serves only sources that have the same flags.
 LAYERING_FLAGS = ["-fmodules-strict-decluse", "-Xclang", "-fno-cxx-modules"]
 
 # The flags of each profile, in addition to those of .bazelrc.
 PROFILES = {
     "optimised": [],
-    "optimised20": _CXX20,
     "tests": _UNOPTIMISED,
-    "tests20": _UNOPTIMISED + _CXX20,
     "unoptimised": _UNOPTIMISED,
-    "unoptimised20": _UNOPTIMISED + _CXX20,
 }
 
 def _in(*folders):
     return any([(native.package_name() + "/").startswith(folder + "/") for folder in folders])
 
-def _profiles(cxx20, hot):
+def _profiles(hot):
     """Returns the profile of this package's targets in each kind of build."""
-    cxx20 = cxx20 or _in("storage/rocksdb", "service/server/cli", "service/server/node", "tests/storage")
-    standard = "20" if cxx20 else ""
 
     # Neither the simulator nor the path of a record spends its time here.
     if not hot or native.package_name() == "client" or _in("client/quorumctl", "service/server", "service/frontend/admin"):
-        return {"default": "unoptimised" + standard, "release": "optimised" + standard}
+        return {"default": "unoptimised", "release": "optimised"}
     if _in("tests/bench"):
         return {"default": "tests", "release": "optimised"}
     if _in("tests/fuzz"):
@@ -41,7 +33,7 @@ def _profiles(cxx20, hot):
     # The simulator and the explorer need speed. Under a sanitizer they run too briefly to repay the optimiser.
     if _in("tests/sim", "tests/explorer"):
         return {"default": "optimised", "asan": "tests"}
-    return {"default": ("tests" if _in("tests") else "optimised") + standard}
+    return {"default": "tests" if _in("tests") else "optimised"}
 
 def edited_conditions():
     """Returns the conditions under which `--define=edit=FOLDER` names this package.
@@ -57,11 +49,10 @@ def edited_conditions():
             native.config_setting(name = name, define_values = {"edit": folder})
     return [":" + name for name in names]
 
-def profile(cxx20 = False, precompiled = True, instrumented = True, hot = True):
+def profile(precompiled = True, instrumented = True, hot = True):
     """Returns the `copts` and `deps` that a target of this repository needs.
 
     Args:
-      cxx20: whether the target reads headers of RocksDB although its package otherwise does not.
       precompiled: whether it uses the precompiled header.
       instrumented: whether sanitizers instrument it. If not, it cannot use their precompiled header.
       hot: if false, only a release optimises it, whatever its package.
@@ -69,7 +60,7 @@ def profile(cxx20 = False, precompiled = True, instrumented = True, hot = True):
     Returns:
       A struct with `copts` and `deps`.
     """
-    profiles = _profiles(cxx20, hot)
+    profiles = _profiles(hot)
     copts = {}
     deps = {}
     for build in ["default", "release", "asan", "tsan", "alone"]:
@@ -82,7 +73,7 @@ def profile(cxx20 = False, precompiled = True, instrumented = True, hot = True):
 
     # Generated sources are never edited.
     for condition in edited_conditions() if instrumented else []:
-        name = ("tests" if _in("tests") else "unoptimised") + ("20" if profiles["default"].endswith("20") else "")
+        name = "tests" if _in("tests") else "unoptimised"
         header = "//tools/bazel/precompiled:" + name
         copts[condition] = PROFILES[name] + _DEBUG + (["-include-pch", "$(execpath %s)" % header] if precompiled else [])
         deps[condition] = [header] if precompiled else []

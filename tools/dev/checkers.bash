@@ -129,7 +129,6 @@ clang_tidy_run() {
   local flags=(--quiet -p . --config-file=.clang-tidy --extra-arg=-w --extra-arg=-iquote.
     "--extra-arg=-resource-dir=${CLANG_RESOURCE_DIR}" "--header-filter=(^|/)($(tr ' ,' '||' <<<"$*"))\$")
   # A header or a unit gets the command of any source nearby, which may need fewer libraries.
-  flags+=(--extra-arg=-std=c++20)
   while read -r define; do
     flags+=("--extra-arg=${define}")
   done < <(grep -o '"-D[A-Z][^"]*' compile_commands.json | cut -c2- | sort -u)

@@ -19,8 +19,8 @@ struct PeerTls {
 std::atomic<uint64_t> g_peer_files_version{0};
 
 // Never destroyed: the pollers run to the end of the process.
-std::shared_ptr<const PeerTls>* CurrentPeerTls() {
-  static auto* const current = new std::shared_ptr<const PeerTls>();
+std::atomic<std::shared_ptr<const PeerTls>>* CurrentPeerTls() {
+  static auto* const current = new std::atomic<std::shared_ptr<const PeerTls>>();
   return current;
 }
 
@@ -38,8 +38,8 @@ absl::Status CheckCallee(const tls::PeerNames& wanted, NodeId callee, const tls:
 }  // namespace
 
 void DialPeersWithTls(tls::TlsFiles files, tls::PeerNames names) {
-  std::atomic_store(CurrentPeerTls(),
-                    std::make_shared<const PeerTls>(PeerTls{std::move(files), std::move(names)}));
+  CurrentPeerTls()->store(
+      std::make_shared<const PeerTls>(PeerTls{std::move(files), std::move(names)}));
   ++g_peer_files_version;
 }
 
@@ -48,7 +48,7 @@ bool DialsPeersWithTls() { return g_peer_files_version > 0; }
 uint64_t PeerTlsFilesVersion() { return g_peer_files_version; }
 
 std::shared_ptr<grpc::ChannelCredentials> PeerCredentials(NodeId callee) {
-  const std::shared_ptr<const PeerTls> own = std::atomic_load(CurrentPeerTls());
+  const std::shared_ptr<const PeerTls> own = CurrentPeerTls()->load();
   if (own == nullptr) return grpc::InsecureChannelCredentials();
   return grpc_version::TlsChannelCredentials(own->files, [own, callee](const tls::Names& names) {
     return CheckCallee(own->names, callee, names);
