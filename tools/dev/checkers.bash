@@ -55,7 +55,7 @@ check_typescript() {
 check_node_examples() {
   local modules
   modules="$(tools/install/npm_tools.sh client/examples/node)/node_modules" || return 1
-  check_typescript client/examples/node --baseUrl "${modules}" --typeRoots "${modules}/@types"
+  check_typescript client/examples/node --typeRoots "${modules}/@types,${modules}"
 }
 
 # go_findings FOLDER TARGET NAMES COMMAND...: runs a checker in a folder, and keeps the findings
