@@ -34,6 +34,8 @@ jobs:
         with:
           # Lint asks the history which files are new.
           fetch-depth: 0
+      - if: matrix.name == 'gate'
+        uses: ./.github/actions/languages
       - uses: actions/cache@v6
         with:
           path: ~/.cache/quorum-bazel

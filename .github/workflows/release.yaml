@@ -24,6 +24,7 @@ jobs:
           # Lint asks the history which files are new.
           fetch-depth: 0
           persist-credentials: false
+      - uses: ./.github/actions/languages
       # ./dev release checks that the programs have the chart's version.
       - name: Check the tag
         run: |

@@ -13,7 +13,8 @@ from network import Cluster
 HERE = pathlib.Path(__file__).resolve().parent
 CLIENT = pathlib.Path(ROOT, "client")
 # Many short-lived JVMs share few cores.
-JVM_FLAGS = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xmx512m")
+JVM_FLAGS = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xmx512m",
+             "--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow")
 
 
 @dataclasses.dataclass(frozen=True)

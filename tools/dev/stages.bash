@@ -105,10 +105,10 @@ needs_namespaces() {
 
 needs_program() { command -v "$1" >/dev/null || install_packages "$1"; }
 
-# Users build their programs with the compilers and libraries of their distribution, so these come
-# from Debian. The build of the server does not see them.
+# Users build their programs with the compilers of their machine and the libraries of their
+# distribution. The build of the server does not see them.
 needs_languages() {
-  install_packages cmake g++ git haproxy iproute2 jq pkg-config \
+  install_packages git haproxy iproute2 jq make pkg-config \
     protobuf-compiler-grpc-java-plugin "${CLIENT_PACKAGES[@]}"
   use_java
   use go python

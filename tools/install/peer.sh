@@ -6,6 +6,8 @@
 set -euo pipefail
 # shellcheck source=tools/dev/common.bash
 source "$(dirname "${BASH_SOURCE[0]}")/../dev/common.bash"
+# shellcheck source=tools/dev/java.bash
+source tools/dev/java.bash
 
 server=
 case "${1:-}" in
@@ -30,12 +32,11 @@ build_go() {
 }
 
 build_kafka() {
-  command -v javac >/dev/null || install_packages default-jdk-headless
-  command -v mvn >/dev/null || install_packages maven
+  use_java
   mvn --batch-mode --quiet --strict-checksums --file "${sources}/pom.xml" \
-    org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies \
+    org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies \
     -DoutputDirectory="${new}"
-  javac --release 17 -Xlint:all,-path -Werror -cp "${new}/*" -d "${new}" \
+  javac --release "${JAVA_VERSION_MIN}" -Xlint:all,-path -Werror -cp "${new}/*" -d "${new}" \
     "${sources}"/{Client,Job,Jobs,Loop}.java
   basename "${new}"/kafka-clients-*.jar .jar | cut -d- -f3 >"${new}/version"
 }

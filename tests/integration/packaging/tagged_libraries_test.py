@@ -35,7 +35,7 @@ JAVA_PROGRAM = """class Main {
     System.out.println(io.quorum.client.NewRecord.of("key", "value").key().toStringUtf8());
   }
 }"""
-COPY_DEPENDENCIES = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
+COPY_DEPENDENCIES = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies"
 POM = f"""<project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>user</groupId><artifactId>program</artifactId><version>1</version>
