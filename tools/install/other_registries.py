@@ -24,6 +24,7 @@ def _pip(python: object, verb: str, *words: str) -> None:
     done = subprocess.run(
         [str(python), "-I", "-m", "pip", verb, "--quiet", "--no-deps", "--no-cache-dir",
          "--disable-pip-version-check", "--only-binary=:all:", "--retries=2", *words],
+        env={**os.environ, "PIP_REQUIRE_VIRTUALENV": "0", "PIP_USER": "0"},
         capture_output=True, text=True, check=False)
     if done.returncode != 0:
         raise ToolchainError(

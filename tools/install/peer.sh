@@ -17,7 +17,9 @@ case "${1:-}" in
   confluent) sources=tests/bench/peers/confluent ;;
   *) die "usage: peer.sh (etcd | nats | kafka | confluent)" ;;
 esac
-hash="$(find "${sources}" -type f | LC_ALL=C sort | xargs cat | sha256sum | cut -c1-16)"
+# confluent-kafka is compiled for one version of Python.
+hash="$({ find "${sources}" -type f | LC_ALL=C sort; echo third_party/toolchain/python.lock; } |
+  xargs cat | sha256sum | cut -c1-16)"
 folder="${QUORUM_TOOLS}/bench-$1-${hash}"
 
 build_go() {

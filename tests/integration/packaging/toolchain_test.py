@@ -126,7 +126,8 @@ class InstallTest(unittest.TestCase):
                           f"{info}/METADATA": "Metadata-Version: 2.1\nName: greet\nVersion: 1.0\n",
                           f"{info}/WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n"})
         venv.create(prefix := self.folder / "python", with_pip=True)
-        with mock.patch.dict(os.environ, PIP_NO_INDEX="1", PIP_FIND_LINKS=str(wheel.parent)):
+        with mock.patch.dict(os.environ, PIP_NO_INDEX="1", PIP_FIND_LINKS=str(wheel.parent),
+                             PIP_USER="1", PIP_REQUIRE_VIRTUALENV="1"):
             locked = other_registries.solve("pypi/greet", "*", "3.15")
             changed = locks.Package(locked.path, locked.size, "0" * 64)
             with self.assertRaisesRegex(locks.ToolchainError, "(?i)do not match the hashes"):
@@ -219,6 +220,10 @@ class LockTest(unittest.TestCase):
                 # A build string may follow the version.
                 prefix = version.split()[0].removesuffix("*")
                 self.assertTrue(f"{locked[name]}.".startswith(prefix), name)
+
+    def test_the_tests_need_no_protoc_of_the_machine(self):
+        for name in ("protoc", "grpc_python_plugin"):
+            self.assertTrue((locks.prefix("python") / "bin" / name).exists(), name)
 
     def test_bazelversion_names_the_locked_bazel(self):
         version = (ROOT / ".bazelversion").read_text().strip()
