@@ -19,6 +19,8 @@ final class Certificates {
       Pattern.compile(
           "(?m)^\\x{FEFF}?-----BEGIN ((?:X509 |TRUSTED )?CERTIFICATE)-----"
               + "([A-Za-z0-9+/=\\s]*)(-----END \\1-----)?");
+  // The JDK would read a block that is commented out, and so trust a removed authority.
+  private static final Pattern COMMENTED = Pattern.compile(".-----BEGIN ");
   private static final byte TRUSTED_USES = 0x30;
   private static final byte REJECTED_USES = (byte) 0xa0;
   // The object identifiers serverAuth and anyExtendedKeyUsage, in DER.
@@ -32,9 +34,10 @@ final class Certificates {
       throws CertificateException {
     var factory = CertificateFactory.getInstance("X.509");
     var found = new ArrayList<Certificate>();
-    Matcher block = PEM.matcher(file.toStringUtf8());
+    String text = file.toStringUtf8();
+    Matcher block = PEM.matcher(text);
     try {
-      if (!block.find()) {
+      if (!block.find() && !COMMENTED.matcher(text).find()) {
         // The JDK also reads DER and PKCS #7.
         found.addAll(factory.generateCertificates(file.newInput()));
       }
