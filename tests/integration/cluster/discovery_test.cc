@@ -41,7 +41,9 @@ class Guide : public v1::ObserverService::Service {
     return grpc::Status::OK;
   }
 
-  grpc::Status Fetch(grpc::ServerContext*, const v1::FetchRequest*, v1::FetchResponse*) override {
+  grpc::Status FetchStream(
+      grpc::ServerContext*,
+      grpc::ServerReaderWriter<v1::FetchResponse, v1::FetchRequest>*) override {
     ++fetches_;
     return grpc::Status(grpc::StatusCode::UNAVAILABLE, "the test knows what it came for");
   }
