@@ -108,7 +108,8 @@ TEST(ExamplesTest, Consume_ResumesAfterAStop) {
   const std::vector<std::string> words = {ExamplePath("consume"), BootstrapOf(&cluster)};
   ASSERT_TRUE(admin.CreateTopic({"orders"}).ok());
   ASSERT_TRUE(cluster.AwaitAllLed("orders"));
-  EXPECT_THAT(RunProgram(words).error, HasSubstr("quorumctl topic create billing --partitions=1"));
+  EXPECT_THAT(RunProgram(words).error,
+              ::testing::ContainsRegex("quorumctl topic create --partitions=1 .* -- billing\n"));
   ASSERT_TRUE(admin.CreateTopic({"billing", 1, 3, {{"cleanup.policy", "compact"}}}).ok());
   ASSERT_TRUE(cluster.AwaitAllLed("billing"));
   client::Producer producer(connection);
