@@ -4,13 +4,13 @@ usage: operator_inputs_test.py QUORUMD QUORUMCTL
 """
 
 import json
-import subprocess
+import resource
 from typing import Any
 
 import case_report
 import generated_stubs
 from local_cluster import free_port
-from quorumctl_case import QUORUMCTL, QUORUMD, QuorumctlCase
+from quorumctl_case import QUORUMD, QuorumctlCase
 from secure_cluster import SecureCluster
 
 
@@ -120,11 +120,9 @@ class OperatorInputsTest(QuorumctlCase):
             ("access", '{"grants":[' + "\t" * 33_000_000 + "x", "not JSON at line 1"),
             ("topic", '{"topics":[' + "{}," * 1_300_000 + "{}]}", '"topics" has too many'),
         ]:
-            done = subprocess.run(["prlimit", f"--data={2**29}", QUORUMCTL, verb, "apply", "-"],
-                                  input=text, env=self.environment, capture_output=True, text=True,
-                                  check=False)
-            self.assertEqual(done.returncode, 1, done.stderr)
-            self.assertIn(reason, done.stderr)
+            self.refuses(f"{verb} apply -", 1, reason, text)
+            # An rlimit would also count the allocator's reserves and the stacks of gRPC's threads.
+            self.assertLess(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss, 512 * 1024)
 
 
 if __name__ == "__main__":
