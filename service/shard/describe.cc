@@ -1,6 +1,7 @@
 // Answers a DescribeCall with the state of a replica. A linearizable call first waits for the proof
 // that the replica leads (proofs.h).
 
+#include <cstdint>
 #include <utility>
 #include <variant>
 
@@ -9,6 +10,25 @@
 #include "service/shard/state/reader_positions.h"
 
 namespace quorum::shard {
+namespace {
+
+// The points below an adopted start are dropped before the replica moves its own start, so the
+// segments between the two would look like one.
+uint64_t OldestSegmentBytes(const HostedReplica& hosted) {
+  const LogPoints& points = hosted.points();
+  const PointState* newest = points.NewestCommitted();
+  SharedPoint first = newest == nullptr ? nullptr : points.Find(newest->adopted.start);
+  if (first == nullptr) first = points.start().state;
+  const uint64_t bytes = hosted.log.derived.BytesAbove(first.get());
+  for (const SharedPoint& next : points.above_start()) {
+    if (first == nullptr || next->offset() > first->offset()) {
+      return bytes - hosted.log.derived.BytesAbove(next.get());
+    }
+  }
+  return bytes;
+}
+
+}  // namespace
 
 void Router::OnDescribe(DescribeCall call) {
   HostedReplica* hosted = replicas_.Find(call.partition);
@@ -49,10 +69,7 @@ void Router::Describe(HostedReplica& hosted, const DescribeCall& call) {
   description.image_epoch = EpochOfImage(ExposedLogOf(replica), description.image);
   const PointState* start = hosted.points().start().state.get();
   description.log_bytes = hosted.log.derived.BytesAbove(start);
-  const std::vector<SharedPoint>& points = hosted.points().above_start();
-  description.oldest_segment_bytes =
-      *description.log_bytes -
-      (points.empty() ? 0 : hosted.log.derived.BytesAbove(points.front().get()));
+  description.oldest_segment_bytes = OldestSegmentBytes(hosted);
   // An estimate covers only batches below the first point, so a trim removes it.
   description.log_bytes_estimated =
       start == nullptr && hosted.log.derived.producers().summary().bytes_estimated;
