@@ -121,6 +121,29 @@ TEST(ShardSnapshotsTest, C124_C165_BUG104_AStartHoldsTheVotersAtItsPoint) {
   EXPECT_EQ(shard.Replica(id).voters().Latest(), VotersOf(6));
 }
 
+// The replica lacks the adopted image, so its own start stays.
+TEST(ShardSnapshotsTest, SegmentsBelowAnAdoptedStartAreNotDescribedAsOne) {
+  const PartitionId id = Id(10);
+  ShardHarness shard;
+  shard.Follow({id});
+  const ImageId image{ImageKind::kUpload, Offset(6), 1, DigestOf("x")};
+  std::vector<RecordBatch> log;
+  for (int64_t offset = 0; offset < 10; offset += 2) {
+    LogPoint point;
+    if (offset == 8) point.adopt = Adoption{Offset(6), image};
+    log.push_back(RecordBatch::Seal(id, Offset(offset), Epoch(1), DraftOf()));
+    log.push_back(
+        RecordBatch::Seal(id, Offset(offset + 1), Epoch(1), EncodeControlBatch({point}, 0)));
+  }
+  SentRequest fetch = shard.AwaitFetch(Key(2));
+  shard.Answer(&fetch, SessionAnswer(fetch, 1, {Fetched(id, 2, 1, log, 10)}));
+  shard.Sync();
+  ASSERT_EQ(shard.Replica(id).log().start(), Offset(0));
+  const PartitionDescription described = shard.Describe(id)->value();
+  EXPECT_GT(described.oldest_segment_bytes, 0u);
+  EXPECT_LE(described.oldest_segment_bytes, described.log_bytes.value() / 5);
+}
+
 }  // namespace
 
 }  // namespace quorum::shard
