@@ -139,9 +139,7 @@ TEST(ShardSnapshotsTest, SegmentsBelowAnAdoptedStartAreNotDescribedAsOne) {
   shard.Answer(&fetch, SessionAnswer(fetch, 1, {Fetched(id, 2, 1, log, 10)}));
   shard.Sync();
   ASSERT_EQ(shard.Replica(id).log().start(), Offset(0));
-  const PartitionDescription described = shard.Describe(id)->value();
-  EXPECT_GT(described.oldest_segment_bytes, 0u);
-  EXPECT_LE(described.oldest_segment_bytes, described.log_bytes.value() / 5);
+  EXPECT_EQ(shard.Describe(id)->value().oldest_segment_bytes, log[6].size() + log[7].size());
 }
 
 }  // namespace
