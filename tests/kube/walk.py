@@ -4,6 +4,7 @@
 """
 
 import concurrent.futures
+import os
 import sys
 import tempfile
 from pathlib import Path
@@ -30,9 +31,11 @@ STORIES = {
     "keys": keys.tell,
 }
 # This story runs alone, because its pauses are the measurement, and because it cordons the machine.
-# The others mostly wait, so they run at the same time, after it. But a first start waits up to a
-# minute for the DNS cache, so the long stories install their clusters together with this one.
+# The others follow it. But a first start waits up to a minute for the DNS cache, so the long
+# stories install their clusters together with this one.
 ALONE = "routine"
+# The others mostly wait, so several run at the same time. More would starve each other's nodes.
+AT_ONCE = len(os.sched_getaffinity(0)) + 2
 # This story restarts the apiserver, which would end the `kubectl exec` of all others.
 LAST = "keys"
 # These stories run every block of the manual.
@@ -50,6 +53,8 @@ def arrange(stories: list[Story]) -> None:
         alone.turn_after = [other.waiting for other in others]
         for other in others:
             other.turn_after = [alone.ended]
+    for earlier, later in zip(others, others[AT_ONCE:], strict=False):
+        later.turn_after.append(earlier.ended)
     for last in stories:
         if last.space.name == LAST:
             last.turn_after = [story.ended for story in stories if story is not last]
@@ -60,7 +65,7 @@ def main(names: list[str]) -> int:
         print(f"dev: the stories are {', '.join(STORIES)}", file=sys.stderr)
         return 2
     with tempfile.TemporaryDirectory() as folder:
-        stories = [Story(name, Path(folder)) for name in sorted(set(names))]
+        stories = [Story(name, Path(folder)) for name in STORIES if name in names]
         arrange(stories)
         with concurrent.futures.ThreadPoolExecutor(len(stories)) as pool:
             list(pool.map(tell, stories))
