@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "service/base/check.h"
+#include "service/base/format_level.h"
 #include "service/raft/on_resign.h"
 #include "service/shard/router.h"
 
@@ -89,6 +90,8 @@ void Router::OnBirth(BirthCall call) {
       Open(call.partition, std::move(state),
            DerivedState(context_.config.producers, context_.config.snapshots.points_max));
   SetPolicy(hosted, call.policy, /*erase_now=*/false);
+  // Nothing is compressed before an old cluster has raised its level. A PolicyCall follows then.
+  hosted.knows_policy = catalog_level_ >= kFormatLevelMin;
   if (call.origin.has_value()) log_.Replace(hosted, OriginStart(*call.origin));
   Start(hosted);
   Step(hosted, raft::DiscoveryPeers{std::move(call.discovery_peers)});

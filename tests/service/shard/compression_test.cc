@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "service/base/check.h"
+#include "service/base/format_level.h"
 #include "service/base/log/record_codec.h"
 #include "service/base/plant_testing.h"
 #include "service/base/prng.h"
@@ -44,6 +45,7 @@ class CompressingLeader : public ShardHarness {
  public:
   explicit CompressingLeader(ShardConfig config = Compressing())
       : ShardHarness(1, std::move(config)) {
+    Call(CatalogViewCall{kFormatLevelMin});
     Lead(Id(10), VotersOf(3));
   }
 
@@ -150,6 +152,9 @@ TEST(CompressionTest, ARoundTakesALimitedSizeOfAppendsAndAtLeastOne) {
 class CompressedLine {
  public:
   CompressedLine() {
+    for (int32_t node = 1; node <= ShardCluster::kNodes; ++node) {
+      CHECK(cluster.shard(node).Post(CatalogViewCall{kFormatLevelMin}));
+    }
     cluster.Birth(kId, 0);
     cluster.Advance(Ms(3'000));
   }
