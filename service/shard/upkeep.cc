@@ -77,7 +77,6 @@ void Router::OnCompact(const CompactCall& call) {
 
 void Router::SetPolicy(HostedReplica& hosted, const CleanupPolicy& policy, bool erase_now) {
   hosted.policy = policy;
-  hosted.knows_policy = true;
   storage::ErasureRule rule{hosted.id, std::nullopt, erase_now};
   if (const auto shares = LagBudgetOf(policy, context_.config.snapshots))
     rule.wait = shares->erasure;
