@@ -386,7 +386,7 @@ struct PartitionDescription : ReplicaStatus {
   // The latest time that a leader has given a batch of this log; 0 if there is none.
   int64_t log_time_ms = 0;
   bool compacted = false;
-  // The bytes from the start to the next point, or to the log's end if there is none.
+  // The bytes from the adopted start to the next point, or to the log's end if there is none.
   uint64_t oldest_segment_bytes = 0;
 };
 
