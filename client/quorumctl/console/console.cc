@@ -260,7 +260,7 @@ std::string ConsoleGroups(const QuorumClient& client, const CallOptions& call) {
     groups.push_back(GroupLagJson(lag));
     groups.back()["ownersKnown"] = !lag.owners_error.has_value();
     for (size_t i = 0; i < lag.partitions.size(); ++i) {
-      if (lag.partitions[i].behind == 0) continue;
+      if (!lag.partitions[i].is_measured() || lag.partitions[i].behind == 0) continue;
       groups.back()["partitions"][i]["unreadOffset"] =
           absl::StrCat(lag.partitions[i].unread.offset.value());
     }
