@@ -192,8 +192,12 @@ void Topics::Send(uint64_t id, SimNode& node) {
   const Attempt& attempt = attempts_.at(id);
   const Topic& topic = topics_[attempt.topic];
   const Duration election = world_.options.raft.election_timeout;
-  const MonoTime deadline =
+  MonoTime deadline =
       node.clock().Now() + prng_.Between(election, world_.options.topics.deadline_max);
+  // On worn disks, the producers' requests for ids can keep the controller's queue as long as their
+  // own deadline. Only a call that waits longer gets its turn then.
+  constexpr int kThrottlesMax = 8;
+  if (topic.throttles > kThrottlesMax) deadline += 4 * world_.options.disk.worn_extra;
   const auto done = [this, id](const ControllerResult& result) { OnAnswer(id, result); };
   if (attempt.goal == Goal::kIsGone) {
     controller::TopicRemoval removal;
@@ -266,6 +270,7 @@ void Topics::OnAnswer(uint64_t id, const ControllerResult& result) {
     OnFulfilled(attempt.topic);
     return;
   }
+  if (settled_ && result.error == ControllerError::kThrottled) ++topic.throttles;
   const Duration election = world_.options.raft.election_timeout;
   Try(attempt.topic, topic.goals, prng_.Between(Duration::zero(), election / 2));
 }

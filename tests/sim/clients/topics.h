@@ -71,6 +71,8 @@ class Topics {
     Goal goal = Goal::kIsGone;
     // An answer has said that the goal is fulfilled.
     bool fulfilled = true;
+    // The calls since the heal that got no turn in the queue of the controller.
+    int throttles = 0;
     // The number of goals so far. It tells an old retry that there is a newer goal.
     uint64_t goals = 0;
   };
