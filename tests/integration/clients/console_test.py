@@ -117,6 +117,10 @@ class ConsoleTest(QuorumctlCase):
         self.page.run("document.querySelector('#find-groups').click()")
         self.see("#find-groups", "Search again")
 
+    def count_requests(self, name: str) -> int:
+        loaded = self.page.run("performance.getEntriesByType('resource').map((e) => e.name)")
+        return sum(f"/{name}?" in url for url in loaded)
+
     def is_in_view(self, selector: str) -> bool:
         return self.page.run(f"""{{
             const {{ top, bottom }} = document.querySelector("{selector}").getBoundingClientRect();
@@ -237,6 +241,13 @@ class ConsoleTest(QuorumctlCase):
         self.assertTrue(records["denied"])
         self.assertEqual(json.loads(get(url + "groups")[2])["value"],
                          {"groups": [], "unsearched": []})
+        self.addCleanup(self.page.open, self.url)
+        self.page.open(url)
+        self.see("#records", "ACCESS_DENIED")
+        # Each denial is a line in the audit log.
+        polls = self.count_requests("partition")
+        wait_until("more polls", lambda: self.count_requests("partition") > polls + 1, pause=0.2)
+        self.assertEqual(self.count_requests("records"), 1)
         console.terminate()
         self.assertEqual(console.wait(WAIT_SECONDS), -signal.SIGTERM)
 
@@ -386,6 +397,10 @@ class ConsoleTest(QuorumctlCase):
         self.see("#groups tbody", rf"(?m)^runner jobs behind 7 jobs:4 at {offset}, .* old none$")
         self.see("#groups .command", "^quorumctl lag jobs --group=runner --tls-dir=")
         self.assert_nothing_overflows("#groups")
+        # The log has records at this position, but has never reached its epoch.
+        self.ctl('put runner:0 jobs {"offset":"1","lastEpoch":"999"}')
+        self.find_groups()
+        self.see("#groups tbody", rf"(?m)^runner jobs .*gone 0.* ≥ 6 jobs:4 at {offset}, .* old")
         self.page.run("document.querySelector('#groups').scrollIntoView()")
 
     def test_08_a_slow_disk_and_a_certificate_that_ends_tomorrow(self) -> None:
