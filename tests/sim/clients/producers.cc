@@ -85,8 +85,7 @@ void Producers::NoteLeader(PartitionId partition, const shard::LeaderHint& hint)
     std::optional<Epoch>& epoch = known_[partition].leader_epoch;
     epoch = std::max(epoch.value_or(hint.epoch), hint.epoch);
   }
-  // With a planted bug, a hint can name a forged node.
-  if (hint.leader.has_value() && static_cast<size_t>(hint.leader->id.value() - 1) < nodes_.size()) {
+  if (HintedNode(hint, nodes_.size()).has_value()) {
     const auto before = leaders_.find(partition);
     if (before != leaders_.end() && before->second != hint.leader->id) {
       deposed_.insert_or_assign(partition, before->second);

@@ -257,11 +257,7 @@ void Topics::OnAnswer(uint64_t id, const ControllerResult& result) {
                      absl::StrCat("answers about ", topics_[attempt.topic].name, ": ",
                                   fulfilled ? "done" : "not done", ", error ",
                                   static_cast<int>(result.error), " ", result.message));
-  if (result.hint.leader.has_value()) {
-    controller_ = result.hint.leader->id;
-  } else {
-    controller_.reset();
-  }
+  controller_ = HintedNode(result.hint, nodes_.size());
   Topic& topic = topics_[attempt.topic];
   // If the administrator wants something else by now, it has already asked for that.
   if (topic.goal != attempt.goal || topic.fulfilled) return;

@@ -289,9 +289,7 @@ void Workload::OnAppendDone(uint64_t attempt, const shard::AppendResult& result)
   } else if (result.refusal == shard::AppendRefusal::kOffsetMismatch) {
     known.expected_offset = result.committed_end;
   }
-  // With a planted bug, a hint can name a forged node.
-  if (result.hint.leader.has_value() &&
-      static_cast<size_t>(result.hint.leader->id.value() - 1) < nodes_.size()) {
+  if (HintedNode(result.hint, nodes_.size()).has_value()) {
     leaders_[append.partition] = result.hint.leader->id;
   } else {
     leaders_.erase(append.partition);

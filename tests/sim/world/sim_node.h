@@ -344,4 +344,11 @@ class SimNode : public NetworkHost,
   uint64_t scrub_reads_ = 0;
 };
 
+// The leader in `hint`, if it is one of so many nodes. With a planted bug, it can be a forged one.
+inline std::optional<NodeId> HintedNode(const shard::LeaderHint& hint, size_t node_count) {
+  if (!hint.leader.has_value()) return std::nullopt;
+  if (static_cast<size_t>(hint.leader->id.value() - 1) >= node_count) return std::nullopt;
+  return hint.leader->id;
+}
+
 }  // namespace quorum::sim
