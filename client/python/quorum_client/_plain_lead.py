@@ -46,8 +46,8 @@ class Shard(ShardBase):
 
     Each append is in the log once. After a successor's grant, the log refuses it with FencedError.
     That error and an unknown outcome end the shard, and the partition is granted again. While the
-    partition has no leader, an append waits. The shard also ends if its table does not show a
-    committed `put` within 30 s, regardless of the append timeout.
+    partition has no leader, an append waits. With an append timeout, the shard also ends if its
+    table does not show a committed write within that time.
     """
 
     def __init__(self, core: ShardCore, thread: LoopThread) -> None:

@@ -29,8 +29,6 @@ from ._v1 import key_pb2, lead_pb2
 from ._values import Committed, NewRecord, check_timeout
 
 _LOG = logging.getLogger("quorum_client")
-# A shard is given up if its table does not show a committed append within this time.
-_TABLE_LAG_SECONDS = 30.0
 
 
 @dataclass
@@ -295,11 +293,13 @@ class ShardCore:
         return entries
 
     async def _await_table(self, offset: int) -> None:
+        """The table needs a leader as the write did, so it gets the append timeout too."""
+        seconds = self.txns.timeout
         try:
-            async with asyncio.timeout(_TABLE_LAG_SECONDS):
+            async with asyncio.timeout(seconds):
                 await self._reach(offset, self.lost.is_set)
         except TimeoutError:
-            self.lose(f"its table has lacked an append for {_TABLE_LAG_SECONDS:g} s", warn=True)
+            self.lose(f"its table has lacked an append for {seconds:g} s", warn=True)
 
     async def _finish_after_revoke(self, finish: Callable[[], Awaitable[object]]) -> None:
         try:

@@ -22,6 +22,8 @@ from support import WAIT, until
 
 # No timer of a member runs out during a test with this timeout.
 TIMEOUT = 10 * WAIT
+# Long enough for the node's answer on a busy machine, and short enough to wait for its end.
+APPEND_TIMEOUT = 5
 CAUGHT_UP = {"progress": {"caught_up": True, "next_offset": 0, "topic_id": 7}}
 
 
@@ -76,8 +78,7 @@ def joined(
 
 class Scripted(unittest.TestCase):
     def setUp(self) -> None:
-        for name in ("_attempts.ATTEMPT", "_session.ATTEMPT", "_feeds.HEARTBEAT",
-                     "_shard._TABLE_LAG"):
+        for name in ("_attempts.ATTEMPT", "_session.ATTEMPT", "_feeds.HEARTBEAT"):
             self.enterContext(mock.patch(f"quorum_client.{name}_SECONDS", WAIT))
         self.node = ScriptedNode()
         self.addCleanup(self.node.close)
@@ -172,9 +173,8 @@ class GrantTest(Scripted):
         self.assertIsNone(putting.result(WAIT))
         self.assertRaises(FencedError, shard.put, "k", "twice")
 
-    def test_a_table_that_does_not_follow_ends_its_shard(self) -> None:
-        self.enterContext(mock.patch("quorum_client._shard._TABLE_LAG_SECONDS", 0.01))
-        self.lead(table=True)
+    def test_a_table_that_does_not_follow_in_the_append_timeout_ends_its_shard(self) -> None:
+        self.lead(table=True, append_timeout=APPEND_TIMEOUT)
         grant(talk := self.admit(), 0, 9)
         many = self.node.manys.get(timeout=WAIT)
         send(many, added(many)[0].id, CAUGHT_UP)

@@ -126,6 +126,24 @@ class PutTest(Scripted):
         _, putting = self.put_without_a_leader(append_timeout=0.5)
         self.assertIsInstance(putting.exception(WAIT), quorum.QuorumError)
 
+    def test_a_put_waits_as_long_for_a_table_that_has_lost_its_leader(self) -> None:
+        self.client = quorum.connect(self.node.address)
+        self.addCleanup(self.client.abort)
+        self.lead(table=True)
+        grant(self.admit(), 0, 9)
+        many, feed = self.open_table()
+        shard = self.shards.get(timeout=WAIT)
+        putting = self.pool.submit(lambda: shard.put("k", "v") and shard.table.get("k"))
+        producer = shard._core.producer
+        until("the put is acknowledged", lambda: producer.next_offset("t", 0) == 1)
+        self.assertRaises(TimeoutError, putting.result, 0.1)
+        # Two minutes pass for the timers of the client.
+        loop = self.client._thread.loop
+        self.enterContext(mock.patch.object(loop, "time", lambda now=loop.time: now() + 120))
+        self.assertRaises(TimeoutError, putting.result, 0.5)
+        send(many, feed, row(0, b"k"))
+        self.assertEqual((putting.result(WAIT), shard.active), (b"v", True))
+
     def test_a_member_and_its_puts_outlast_an_unknown_signing_key(self) -> None:
         unknown_key = refuse("UNAUTHENTICATED", "UNAUTHENTICATED", cause="unknown_signing_key")
         self.lead()

@@ -20,7 +20,7 @@ from quorum_client import (
     aio,
 )
 from quorum_client._v1.key_pb2 import TxnRequest
-from scripted_lead_test import grant, held, row, send
+from scripted_lead_test import APPEND_TIMEOUT, grant, held, row, send
 from scripted_node import Hold, fail, refuse
 from support import WAIT, until
 
@@ -34,9 +34,9 @@ def false(**metadata: str) -> Any:
 
 
 class WithShard(scripts.Scripted):
-    def begin(self, table: bool = False) -> None:
+    def begin(self, table: bool = False, **options: Any) -> None:
         """The node stores the first write of keys at offset 1."""
-        self.lead(table=table)
+        self.lead(table=table, **options)
         grant(talk := self.admit(), 0, 9)
         if table:
             self.many, self.feed = self.open_table()
@@ -130,9 +130,8 @@ class OutcomeTest(WithShard):
         self.talk.say(lost=held((0, 9)))
         self.assertNotIsInstance(updating.exception(WAIT), (ConflictError, type(None)))
 
-    @mock.patch("quorum_client._shard._TABLE_LAG_SECONDS", 0.05)
-    def test_a_table_that_never_shows_a_conflict_ends_the_shard(self) -> None:
-        self.begin(table=True)
+    def test_a_table_that_does_not_show_a_conflict_in_time_ends_the_shard(self) -> None:
+        self.begin(table=True, append_timeout=APPEND_TIMEOUT)
         with self.assertLogs("quorum_client", "WARNING"):
             error = self.update(false(condition="0", log_end="3")).exception(WAIT)
         self.assertEqual((type(error), self.shard.active), (FencedError, False))
