@@ -375,6 +375,8 @@ class Member:
             awaited and not isinstance(error, RefusedError)
         )
         shard.end(f"an append has failed: {error}", warn=is_usual)
+        # A revoke may have ended the shard already, while a write waits for the table.
+        shard.wake()
         if not is_usual:
             pause = self._pauses.note_failure(partition)
             _LOG.error("a failed append has ended the shard %s:%d; restarting in %g s: %s",

@@ -301,8 +301,9 @@ class Client:
             address: Any text that `owners` shows to others, of at most 1 KiB.
             table: False reads nothing, for a topic that has no keys or is too large.
             table_bytes_max: The `bytes_max` of each table.
-            append_timeout: The seconds for a write of a shard. None: the `timeout` of `connect`
-                if one was given, and otherwise as long as the shard lives.
+            append_timeout: The seconds for a write of a shard, and again for its table to show it.
+                None: the `timeout` of `connect` if one was given, and otherwise as long as the
+                shard lives.
             restart_on_error: An error of the function or of its table ends only that shard, which
                 starts again after a pause of 0.1 s to 10 s. The backoff resets after a minute
                 without failures.

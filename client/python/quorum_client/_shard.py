@@ -119,6 +119,9 @@ class ShardCore:
         """Unlike `is_active`, this stays True after a revoke."""
         return not self.lost.is_set() and self._lease.holds()
 
+    def _refuses_writes(self) -> bool:
+        return self.lost.is_set() or self.failure is not None
+
     def wake(self) -> None:
         self._changed.set()
         self._changed.clear()
@@ -195,7 +198,7 @@ class ShardCore:
         """Like `append`. After a conflict, the table shows the write that has caused it."""
         await self.producer.await_outcomes()
         # The log would take a Txn behind a failed send, because it uses no sequence number.
-        if self.lost.is_set() or self.failure is not None:
+        if self._refuses_writes():
             await asyncio.sleep(0)
             raise self._fenced()
         write = self.txns.begin(request)
@@ -281,7 +284,7 @@ class ShardCore:
                 self.lose("a txn was fenced", warn=True)
                 raise self._fenced() from None
             await self._await_table(number_of(error, "log_end"))
-            if self.lost.is_set():
+            if self._refuses_writes():
                 # A conflict would send the function back to the same old rows.
                 raise self._fenced() from None
             raise
@@ -297,7 +300,7 @@ class ShardCore:
         seconds = self.txns.timeout
         try:
             async with asyncio.timeout(seconds):
-                await self._reach(offset, self.lost.is_set)
+                await self._reach(offset, self._refuses_writes)
         except TimeoutError:
             self.lose(f"its table has lacked an append for {seconds:g} s", warn=True)
 

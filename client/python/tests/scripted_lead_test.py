@@ -22,8 +22,6 @@ from support import WAIT, until
 
 # No timer of a member runs out during a test with this timeout.
 TIMEOUT = 10 * WAIT
-# Long enough for the node's answer on a busy machine, and short enough to wait for its end.
-APPEND_TIMEOUT = 5
 CAUGHT_UP = {"progress": {"caught_up": True, "next_offset": 0, "topic_id": 7}}
 
 
@@ -109,6 +107,12 @@ class Scripted(unittest.TestCase):
         grant(talk, partition, token)
         return self.shards.get(timeout=WAIT)
 
+    def let_the_table_lag(self, shard: Shard, seconds: float) -> None:
+        """Advances the client's timers, once a write waits for the table."""
+        until("a write waits for the table", lambda: shard._core.replica._changed._waiters)
+        loop = self.client._thread.loop
+        self.enterContext(mock.patch.object(loop, "time", lambda now=loop.time: now() + seconds))
+
     def settle(self, talk: Talk) -> None:
         """Proves that a member without tables has handled all messages, and has answered none."""
         talk.say(standby={"add": [99]})
@@ -174,12 +178,14 @@ class GrantTest(Scripted):
         self.assertRaises(FencedError, shard.put, "k", "twice")
 
     def test_a_table_that_does_not_follow_in_the_append_timeout_ends_its_shard(self) -> None:
-        self.lead(table=True, append_timeout=APPEND_TIMEOUT)
+        self.lead(table=True, append_timeout=WAIT / 2)
         grant(talk := self.admit(), 0, 9)
         many = self.node.manys.get(timeout=WAIT)
         send(many, added(many)[0].id, CAUGHT_UP)
         shard = self.shards.get(timeout=WAIT)
-        shard.put("k", "v")
+        putting = self.pool.submit(shard.put, "k", "v")
+        self.let_the_table_lag(shard, WAIT / 2)
+        putting.result(WAIT / 4)
         self.assertRaises(FencedError, shard.put, "k", "twice")
         self.assertEqual(pairs(talk.hear().release.partitions), [(0, 9)])
 

@@ -126,23 +126,35 @@ class PutTest(Scripted):
         _, putting = self.put_without_a_leader(append_timeout=0.5)
         self.assertIsInstance(putting.exception(WAIT), quorum.QuorumError)
 
-    def test_a_put_waits_as_long_for_a_table_that_has_lost_its_leader(self) -> None:
+    def put_behind_a_stalled_table(self) -> tuple[Shard, Callable[[], None], Future]:
+        """Also returns a function that gives the record to the table, and the outcome of `put`."""
         self.client = quorum.connect(self.node.address)
         self.addCleanup(self.client.abort)
-        self.lead(table=True)
+        # The function outlasts the put, as one that calls it would.
+        self.addCleanup((go := threading.Event()).set)
+        self.lead(lambda shard: [self.idle(shard), go.wait()], table=True)
         grant(self.admit(), 0, 9)
         many, feed = self.open_table()
         shard = self.shards.get(timeout=WAIT)
-        putting = self.pool.submit(lambda: shard.put("k", "v") and shard.table.get("k"))
-        producer = shard._core.producer
-        until("the put is acknowledged", lambda: producer.next_offset("t", 0) == 1)
-        self.assertRaises(TimeoutError, putting.result, 0.1)
-        # Two minutes pass for the timers of the client.
-        loop = self.client._thread.loop
-        self.enterContext(mock.patch.object(loop, "time", lambda now=loop.time: now() + 120))
+        putting = self.pool.submit(shard.put, "k", "v")
+        send(many, feed, {"progress": {"stalled": {"reason": "LEADER_NOT_AVAILABLE"}}})
+        self.let_the_table_lag(shard, 120)
         self.assertRaises(TimeoutError, putting.result, 0.5)
-        send(many, feed, row(0, b"k"))
-        self.assertEqual((putting.result(WAIT), shard.active), (b"v", True))
+        return shard, lambda: send(many, feed, row(0, b"k")), putting
+
+    def test_a_put_waits_for_a_table_without_a_leader_while_its_shard_lives(self) -> None:
+        shard, deliver, putting = self.put_behind_a_stalled_table()
+        deliver()
+        putting.result(WAIT)
+        self.assertEqual((shard.table.get("k"), shard.active), (b"v", True))
+
+    def test_a_failed_send_ends_that_wait(self) -> None:
+        shard, _, putting = self.put_behind_a_stalled_table()
+        self.node.appends.append(refuse("RECORD_TOO_LARGE", "INVALID_ARGUMENT"))
+        with self.assertLogs("quorum_client", "ERROR"):
+            shard.send(NewRecord("refused"))
+            self.assertEqual(putting.result(WAIT).offset, 0)
+        self.assertRaises(RefusedError, shard.put, "k", "twice")
 
     def test_a_member_and_its_puts_outlast_an_unknown_signing_key(self) -> None:
         unknown_key = refuse("UNAUTHENTICATED", "UNAUTHENTICATED", cause="unknown_signing_key")

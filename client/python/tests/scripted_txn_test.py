@@ -20,7 +20,7 @@ from quorum_client import (
     aio,
 )
 from quorum_client._v1.key_pb2 import TxnRequest
-from scripted_lead_test import APPEND_TIMEOUT, grant, held, row, send
+from scripted_lead_test import grant, held, row, send
 from scripted_node import Hold, fail, refuse
 from support import WAIT, until
 
@@ -131,9 +131,11 @@ class OutcomeTest(WithShard):
         self.assertNotIsInstance(updating.exception(WAIT), (ConflictError, type(None)))
 
     def test_a_table_that_does_not_show_a_conflict_in_time_ends_the_shard(self) -> None:
-        self.begin(table=True, append_timeout=APPEND_TIMEOUT)
+        self.begin(table=True, append_timeout=WAIT / 2)
+        updating = self.update(false(condition="0", log_end="3"))
         with self.assertLogs("quorum_client", "WARNING"):
-            error = self.update(false(condition="0", log_end="3")).exception(WAIT)
+            self.let_the_table_lag(self.shard, WAIT / 2)
+            error = updating.exception(WAIT / 4)
         self.assertEqual((type(error), self.shard.active), (FencedError, False))
 
     def check_end(self, kind: type, *steps: Any) -> None:
