@@ -148,10 +148,14 @@ class KeyThreadsTest : public testing::Test, private shard::ShardDirectory, priv
     options_.cancelled = [] { return false; };
   }
 
-  // As a node does, this ends the shards' work before the parts.
+  // As a node does, this ends the shards' work before the parts, and runs the timers meanwhile. The
+  // page read of a closed watch keeps its hold until its retry is due.
   ~KeyThreadsTest() override {
     parts_.shutting_down = true;
-    while (holds_ > 0) std::this_thread::yield();
+    while (holds_ > 0) {
+      time_.Tick();
+      Drain();
+    }
     Drain();
     tables_->Stop();
   }
