@@ -133,7 +133,8 @@ class PutTest(Scripted):
         # The function outlasts the put, as one that calls it would.
         self.addCleanup((go := threading.Event()).set)
         self.lead(lambda shard: [self.idle(shard), go.wait()], table=True)
-        grant(self.admit(), 0, 9)
+        self.talk = self.admit()
+        grant(self.talk, 0, 9)
         many, feed = self.open_table()
         shard = self.shards.get(timeout=WAIT)
         putting = self.pool.submit(shard.put, "k", "v")
@@ -150,6 +151,17 @@ class PutTest(Scripted):
 
     def test_a_failed_send_ends_that_wait(self) -> None:
         shard, _, putting = self.put_behind_a_stalled_table()
+        self.node.appends.append(refuse("RECORD_TOO_LARGE", "INVALID_ARGUMENT"))
+        with self.assertLogs("quorum_client", "ERROR"):
+            shard.send(NewRecord("refused"))
+            self.assertEqual(putting.result(WAIT).offset, 0)
+        self.assertRaises(RefusedError, shard.put, "k", "twice")
+
+    def test_a_failed_send_also_ends_that_wait_after_a_revoke(self) -> None:
+        shard, _, putting = self.put_behind_a_stalled_table()
+        self.talk.say(revoke=held((0, 9)))
+        until("the revoke has arrived", lambda: not shard.active)
+        self.assertRaises(TimeoutError, putting.result, 0.1)
         self.node.appends.append(refuse("RECORD_TOO_LARGE", "INVALID_ARGUMENT"))
         with self.assertLogs("quorum_client", "ERROR"):
             shard.send(NewRecord("refused"))

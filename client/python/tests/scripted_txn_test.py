@@ -2,6 +2,7 @@
 
 import asyncio
 import queue
+import threading
 from concurrent.futures import Future
 from typing import Any
 from unittest import mock
@@ -137,6 +138,17 @@ class OutcomeTest(WithShard):
             self.let_the_table_lag(self.shard, WAIT / 2)
             error = updating.exception(WAIT / 4)
         self.assertEqual((type(error), self.shard.active), (FencedError, False))
+
+    def test_a_failed_send_ends_the_wait_of_a_conflict_for_the_table(self) -> None:
+        # The function outlasts the txn, as one that calls it would.
+        self.addCleanup((go := threading.Event()).set)
+        self.begin(table=True, function=lambda shard: [self.idle(shard), go.wait()])
+        updating = self.update(false(condition="0", log_end="3"))
+        self.let_the_table_lag(self.shard, 0)
+        self.node.appends.append(refuse("RECORD_TOO_LARGE", "INVALID_ARGUMENT"))
+        with self.assertLogs("quorum_client", "ERROR"):
+            self.shard.send(NewRecord("refused"))
+            self.assertIsInstance(updating.exception(WAIT / 4), FencedError)
 
     def check_end(self, kind: type, *steps: Any) -> None:
         self.begin()
