@@ -43,7 +43,7 @@ foreach(proto ${PROTOS})
 endforeach()
 
 file(GLOB SOURCES CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/cpp/*/*.cc)
-set(BASE ${QUORUM_ROOT}/service/base)
+set(BASE ${QUORUM_ROOT}/base)
 file(GLOB TLS CONFIGURE_DEPENDS ${BASE}/tls/*.cc)
 add_library(quorum_client ${SOURCES} ${TLS} ${BASE}/digest.cc ${BASE}/ids.cc ${BASE}/system_clock.cc
   ${BASE}/grpc_version/channel_credentials.cc ${BASE}/text/byte_source.cc

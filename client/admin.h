@@ -29,13 +29,13 @@
 #include <string>
 #include <vector>
 
+#include "base/ids.h"
 #include "client/client_options.h"
 #include "client/error.h"
 #include "client/partition_name.h"
 #include "quorum/v1/admin.pb.h"
 #include "quorum/v1/lead.pb.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/ids.h"
 
 namespace quorum::client {
 

@@ -15,9 +15,9 @@
 #include <optional>
 #include <variant>
 
+#include "base/ids.h"
 #include "client/error.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/ids.h"
 
 namespace quorum::client {
 

@@ -11,10 +11,10 @@
 #include <string>
 #include <vector>
 
+#include "base/time.h"
 #include "client/cpp/calls/retry_policy.h"
 #include "client/credentials.h"
 #include "client/error.h"
-#include "service/base/time.h"
 
 namespace quorum::v1 {
 class DescribeClusterResponse;

@@ -46,13 +46,13 @@
 #include <utility>
 #include <vector>
 
+#include "base/time.h"
 #include "client/client_options.h"
 #include "client/error.h"
 #include "client/lead.h"
 #include "client/partition_name.h"
 #include "client/tail_event.h"
 #include "client/tail_spec.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

@@ -62,12 +62,12 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "client/client_options.h"
 #include "client/consumer_event.h"
 #include "client/partition_name.h"
 #include "client/tail_spec.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

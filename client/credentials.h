@@ -19,8 +19,8 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/status/statusor.h"
-#include "service/base/mutex.h"
-#include "service/base/tls/tls_files.h"
+#include "base/mutex.h"
+#include "base/tls/tls_files.h"
 
 namespace grpc {
 class Channel;

@@ -19,12 +19,12 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "base/check.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "google/rpc/code.pb.h"
 #include "google/rpc/status.pb.h"
 #include "quorum/v1/error.pb.h"
-#include "service/base/check.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

@@ -18,12 +18,12 @@
 #include <optional>
 #include <string>
 
+#include "base/ids.h"
 #include "client/append_outcome.h"
 #include "client/append_spec.h"
 #include "client/client_options.h"
 #include "client/error.h"
 #include "client/partition_name.h"
-#include "service/base/ids.h"
 
 namespace quorum::client {
 

@@ -33,12 +33,12 @@
 #include <optional>
 #include <string>
 
+#include "base/ids.h"
+#include "base/time.h"
 #include "client/consumer.h"
 #include "client/cpp/read/table_fold.h"
 #include "client/error.h"
 #include "client/partition_name.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

@@ -24,10 +24,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/ids.h"
+#include "base/time.h"
 #include "client/client_options.h"
 #include "client/error.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

@@ -38,6 +38,8 @@
 #include <string>
 #include <vector>
 
+#include "base/ids.h"
+#include "base/time.h"
 #include "client/append_outcome.h"
 #include "client/client_options.h"
 #include "client/cpp/read/table_fold.h"
@@ -46,8 +48,6 @@
 #include "client/partition_name.h"
 #include "client/producer.h"
 #include "quorum/v1/record.pb.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

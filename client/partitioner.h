@@ -13,7 +13,7 @@
 #include <cstdint>
 
 #include "absl/strings/string_view.h"
-#include "service/base/key_hash.h"
+#include "base/key_hash.h"
 
 namespace quorum::v1 {
 class TopicDescription;

@@ -66,12 +66,12 @@
 #include <optional>
 #include <string>
 
+#include "base/time.h"
 #include "client/append_outcome.h"
 #include "client/append_spec.h"
 #include "client/client_options.h"
 #include "client/error.h"
 #include "client/partition_name.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

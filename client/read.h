@@ -19,11 +19,11 @@
 #include <optional>
 #include <string>
 
+#include "base/ids.h"
 #include "client/client_options.h"
 #include "client/error.h"
 #include "client/partition_name.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/ids.h"
 
 namespace quorum::client {
 

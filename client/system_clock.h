@@ -2,7 +2,7 @@
 
 #pragma once
 
-#include "service/base/system_clock.h"
+#include "base/system_clock.h"
 
 namespace quorum::client {
 

@@ -12,10 +12,10 @@
 #include <variant>
 #include <vector>
 
+#include "base/ids.h"
 #include "client/error.h"
 #include "quorum/v1/log.pb.h"
 #include "quorum/v1/record.pb.h"
-#include "service/base/ids.h"
 
 namespace quorum::client {
 

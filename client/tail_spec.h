@@ -8,9 +8,9 @@
 #include <optional>
 #include <variant>
 
+#include "base/ids.h"
+#include "base/time.h"
 #include "client/partition_name.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

@@ -19,12 +19,12 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
+#include "base/digest.h"
+#include "base/ids.h"
 #include "client/client_options.h"
 #include "client/error.h"
 #include "client/partition_name.h"
 #include "client/producer.h"
-#include "service/base/digest.h"
-#include "service/base/ids.h"
 
 namespace quorum::client {
 

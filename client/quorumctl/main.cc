@@ -12,14 +12,14 @@
 #include <string>
 #include <vector>
 
+#include "base/grpc_version/grpc_log.h"
+#include "base/grpc_version/grpc_options.h"
+#include "base/text/byte_source.h"
+#include "base/text/checked_output.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/quorumctl.h"
 #include "client/quorumctl/cli/stop_signals.h"
 #include "client/quorumctl/lead/keeper_spawner.h"
-#include "service/base/grpc_version/grpc_log.h"
-#include "service/base/grpc_version/grpc_options.h"
-#include "service/base/text/byte_source.h"
-#include "service/base/text/checked_output.h"
 
 namespace quorum::client::quorumctl {
 namespace {

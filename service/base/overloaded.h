@@ -1,15 +1,4 @@
-// Overloaded: builds one visitor out of lambdas, for std::visit.
-
+// The documented name of base/overloaded.h, which programs of users include.
 #pragma once
 
-namespace quorum {
-
-template <typename... Callables>
-struct Overloaded : Callables... {
-  using Callables::operator()...;
-};
-
-template <typename... Callables>
-Overloaded(Callables...) -> Overloaded<Callables...>;
-
-}  // namespace quorum
+#include "base/overloaded.h"  // IWYU pragma: export

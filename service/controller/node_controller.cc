@@ -8,8 +8,8 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/mailbox.h"
-#include "service/base/overloaded.h"
+#include "base/mailbox.h"
+#include "base/overloaded.h"
 #include "service/controller/leader/leader.h"
 #include "service/controller/leader/resignation.h"
 #include "service/controller/local/local_plans.h"

@@ -27,10 +27,10 @@
 #include <memory>
 #include <vector>
 
-#include "service/base/cluster/election_state.h"
-#include "service/base/generation.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/cluster/election_state.h"
+#include "base/generation.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/controller/api/controller_config.h"
 #include "service/controller/api/controller_link.h"

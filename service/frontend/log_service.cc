@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "base/check.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/check.h"
 #include "service/frontend/keys/get.h"
 #include "service/frontend/read/handlers.h"
 #include "service/frontend/read/list_offsets.h"

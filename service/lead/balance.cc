@@ -6,7 +6,7 @@
 #include <queue>
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::lead {
 namespace {

@@ -15,7 +15,7 @@
 #include <map>
 #include <string>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/lead/effects.h"
 #include "service/lead/events.h"
 #include "service/lead/group.h"

@@ -12,9 +12,9 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/grant.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/grant.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/lead/values.h"
 
 namespace quorum::lead {

@@ -15,7 +15,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/grant.h"
+#include "base/grant.h"
 #include "service/lead/values.h"
 
 namespace quorum::lead {

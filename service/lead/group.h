@@ -23,7 +23,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/lead/effects.h"
 #include "service/lead/events.h"
 #include "service/lead/group_state.h"

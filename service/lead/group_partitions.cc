@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/lead/group.h"
 
 namespace quorum::lead {

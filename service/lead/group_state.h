@@ -15,8 +15,8 @@
 #include <string>
 #include <utility>
 
-#include "service/base/grant.h"
-#include "service/base/time.h"
+#include "base/grant.h"
+#include "base/time.h"
 #include "service/lead/effects.h"
 #include "service/lead/read_index.h"
 #include "service/lead/values.h"

@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/lead/effects.h"
 
 namespace quorum::lead {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <variant>
 
-#include "service/base/check.h"
-#include "service/base/plant.h"
+#include "base/check.h"
+#include "base/plant.h"
 #include "service/raft/transitions.h"
 
 namespace quorum::raft {

@@ -11,7 +11,7 @@
 
 #include <optional>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/raft/errors.h"
 #include "service/raft/state.h"
 

@@ -13,8 +13,8 @@
 #include <optional>
 #include <string>
 
-#include "service/base/format_level.h"
-#include "service/base/time.h"
+#include "base/format_level.h"
+#include "base/time.h"
 
 namespace quorum::raft {
 

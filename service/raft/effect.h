@@ -22,11 +22,11 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/cluster/election_state.h"
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
-#include "service/base/log/control_record.h"
-#include "service/base/time.h"
+#include "base/cluster/election_state.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
+#include "base/log/control_record.h"
+#include "base/time.h"
 #include "service/raft/event.h"
 #include "service/raft/messages.h"
 #include "service/raft/trace.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 
 namespace quorum::raft {
 

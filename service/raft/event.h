@@ -11,9 +11,9 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/messages.h"
 
 namespace quorum::raft {

@@ -2,7 +2,7 @@
 
 #include <variant>
 
-#include "service/base/overloaded.h"
+#include "base/overloaded.h"
 #include "service/raft/transitions.h"
 
 namespace quorum::raft {

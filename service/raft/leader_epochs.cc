@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::raft {
 namespace {

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 
 namespace quorum::raft {
 

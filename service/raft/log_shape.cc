@@ -18,8 +18,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "service/base/check.h"
-#include "service/base/plant.h"
+#include "base/check.h"
+#include "base/plant.h"
 
 namespace quorum::raft {
 

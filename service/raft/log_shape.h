@@ -14,7 +14,7 @@
 #include <deque>
 #include <utility>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/raft/leader_epochs.h"
 
 namespace quorum::raft {

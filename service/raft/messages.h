@@ -14,9 +14,9 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
-#include "service/base/log_point.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
+#include "base/log_point.h"
 #include "service/raft/errors.h"
 
 namespace quorum::raft {

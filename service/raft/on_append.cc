@@ -3,7 +3,7 @@
 #include <optional>
 #include <variant>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/raft/on_fetch.h"
 #include "service/raft/watermark.h"
 

@@ -6,7 +6,7 @@
 
 #pragma once
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/raft/state.h"
 
 namespace quorum::raft {

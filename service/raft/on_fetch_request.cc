@@ -18,7 +18,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/raft/claims.h"
 #include "service/raft/on_fetch.h"
 #include "service/raft/on_refill.h"

@@ -21,8 +21,8 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/overloaded.h"
-#include "service/base/plant.h"
+#include "base/overloaded.h"
+#include "base/plant.h"
 #include "service/raft/claims.h"
 #include "service/raft/on_fetch.h"
 #include "service/raft/on_refill.h"

@@ -4,9 +4,9 @@
 #include <optional>
 #include <variant>
 
-#include "service/base/generation.h"
-#include "service/base/overloaded.h"
-#include "service/base/plant.h"
+#include "base/generation.h"
+#include "base/overloaded.h"
+#include "base/plant.h"
 #include "service/raft/claims.h"
 #include "service/raft/transitions.h"
 

@@ -1,4 +1,4 @@
-// Stops a replica whose partition was recovered without it (service/base/generation.h).
+// Stops a replica whose partition was recovered without it (base/generation.h).
 //
 // The problem: such a replica may belong to an old majority, which would go on acknowledging
 // records that are lost. It must not follow the new leader either, because it may hold the last
@@ -17,7 +17,7 @@
 
 #include <optional>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/raft/event.h"
 #include "service/raft/state.h"
 

@@ -6,7 +6,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/raft/claims.h"
 #include "service/raft/on_timer.h"
 #include "service/raft/transitions.h"

@@ -19,7 +19,7 @@
 
 #include <optional>
 
-#include "service/base/cluster/election_state.h"
+#include "base/cluster/election_state.h"
 #include "service/raft/event.h"
 #include "service/raft/messages.h"
 #include "service/raft/state.h"

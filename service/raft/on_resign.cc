@@ -17,7 +17,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/raft/claims.h"
 #include "service/raft/transitions.h"
 

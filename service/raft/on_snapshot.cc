@@ -9,7 +9,7 @@
 
 #include <variant>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/raft/claims.h"
 #include "service/raft/watermark.h"
 

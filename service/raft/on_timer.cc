@@ -19,7 +19,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/raft/on_fetch.h"
 #include "service/raft/on_generation.h"
 #include "service/raft/on_vote.h"

@@ -14,7 +14,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/raft/state.h"
 
 namespace quorum::raft {

@@ -18,8 +18,8 @@
 #include <algorithm>
 #include <variant>
 
-#include "service/base/check.h"
-#include "service/base/plant.h"
+#include "base/check.h"
+#include "base/plant.h"
 #include "service/raft/claims.h"
 #include "service/raft/on_refill.h"
 #include "service/raft/on_resign.h"

@@ -17,8 +17,8 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/log/control_record.h"
-#include "service/base/plant.h"
+#include "base/log/control_record.h"
+#include "base/plant.h"
 #include "service/raft/on_fetch.h"
 #include "service/raft/watermark.h"
 

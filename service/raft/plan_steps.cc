@@ -22,7 +22,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/raft/on_voter_change.h"
 
 namespace quorum::raft {

@@ -7,9 +7,9 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/event.h"
 #include "service/raft/state.h"
 #include "service/raft/voter_plan.h"

@@ -17,9 +17,9 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/check.h"
-#include "service/base/overloaded.h"
-#include "service/base/plant.h"
+#include "base/check.h"
+#include "base/overloaded.h"
+#include "base/plant.h"
 #include "service/raft/claims.h"
 #include "service/raft/invariants.h"
 #include "service/raft/on_append.h"

@@ -22,9 +22,9 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/cluster/election_state.h"
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
+#include "base/cluster/election_state.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
 #include "service/raft/config.h"
 #include "service/raft/effect.h"
 #include "service/raft/event.h"

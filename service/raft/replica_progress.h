@@ -14,8 +14,8 @@
 #include <chrono>
 #include <optional>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/messages.h"
 
 namespace quorum::raft {

@@ -1,6 +1,6 @@
 // The six roles of a replica as data (docs/internals/protocol.md, "The six roles"). The data of a
 // role disappears when the replica leaves the role. The epoch, its leader and the vote outlive a
-// role, so they are in ElectionState (service/base/cluster/election_state.h).
+// role, so they are in ElectionState (base/cluster/election_state.h).
 //
 // Thread: plain values.
 
@@ -13,8 +13,8 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/election.h"
 #include "service/raft/event.h"
 #include "service/raft/replica_progress.h"

@@ -5,7 +5,7 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 
 namespace quorum::raft {
 

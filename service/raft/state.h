@@ -18,11 +18,11 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/cluster/election_state.h"
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
-#include "service/base/prng.h"
-#include "service/base/time.h"
+#include "base/cluster/election_state.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
+#include "base/prng.h"
+#include "base/time.h"
 #include "service/raft/config.h"
 #include "service/raft/effect.h"
 #include "service/raft/log_shape.h"

@@ -9,7 +9,7 @@
 #include <optional>
 #include <ostream>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 
 namespace quorum::raft {
 

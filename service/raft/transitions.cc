@@ -17,7 +17,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/raft/on_append.h"
 #include "service/raft/on_fetch.h"
 #include "service/raft/on_resign.h"

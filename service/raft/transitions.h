@@ -9,7 +9,7 @@
 
 #include <optional>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/raft/state.h"
 
 namespace quorum::raft {

@@ -13,7 +13,7 @@
 #include <tuple>
 #include <vector>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 
 namespace quorum::raft {
 

@@ -20,8 +20,8 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/check.h"
-#include "service/base/plant.h"
+#include "base/check.h"
+#include "base/plant.h"
 #include "service/raft/claims.h"
 #include "service/raft/on_append.h"
 #include "service/raft/on_fetch.h"

@@ -8,7 +8,7 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/raft/state.h"
 
 namespace quorum::raft {

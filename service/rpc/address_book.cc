@@ -6,7 +6,7 @@
 #include <tuple>
 #include <utility>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 
 namespace quorum::transport {
 namespace {

@@ -31,9 +31,9 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/cluster/known_address.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
+#include "base/cluster/known_address.h"
+#include "base/ids.h"
+#include "base/mutex.h"
 
 namespace quorum::transport {
 

@@ -12,7 +12,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/rpc/server_call.h"
 
 namespace quorum::transport {

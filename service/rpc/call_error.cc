@@ -8,7 +8,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/rpc/call_deadline.h"
 
 namespace quorum::transport {

@@ -21,9 +21,9 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
+#include "base/throttle_cause.h"
+#include "base/time.h"
 #include "quorum/v1/error.pb.h"
-#include "service/base/throttle_cause.h"
-#include "service/base/time.h"
 #include "service/rpc/founding.h"
 
 namespace quorum::transport {

@@ -30,9 +30,9 @@
 #include <string>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
+#include "base/mutex.h"
 
 namespace quorum::transport {
 

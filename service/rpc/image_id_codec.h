@@ -8,10 +8,10 @@
 #include <optional>
 #include <string>
 
+#include "base/digest.h"
+#include "base/ids.h"
+#include "base/log_point.h"
 #include "quorum/v1/record.pb.h"
-#include "service/base/digest.h"
-#include "service/base/ids.h"
-#include "service/base/log_point.h"
 
 namespace quorum::transport {
 

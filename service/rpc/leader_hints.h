@@ -12,9 +12,9 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/generation.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
+#include "base/generation.h"
+#include "base/ids.h"
+#include "base/mutex.h"
 #include "service/shard/api/client_calls.h"
 
 namespace quorum::transport {

@@ -2,7 +2,7 @@
 
 #include <grpcpp/support/slice.h>
 
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::transport {
 

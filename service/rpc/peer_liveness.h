@@ -18,9 +18,9 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "service/rpc/address_book.h"
 
 namespace quorum::transport {

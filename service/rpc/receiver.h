@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/rpc/founding.h"
 
 namespace quorum::transport {

@@ -10,7 +10,7 @@
 #include <memory>
 #include <utility>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::transport {
 

@@ -8,8 +8,8 @@
 #include <cstdint>
 #include <string>
 
-#include "service/base/time.h"
-#include "service/base/tls/peer_names.h"
+#include "base/time.h"
+#include "base/tls/peer_names.h"
 
 namespace quorum::transport {
 

@@ -24,8 +24,8 @@
 #include <utility>
 
 #include "absl/strings/string_view.h"
-#include "service/base/time.h"
-#include "service/base/tls/names.h"
+#include "base/time.h"
+#include "base/tls/names.h"
 
 namespace quorum::transport {
 

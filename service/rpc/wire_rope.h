@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/wire.h"
+#include "base/log/record_batch.h"
+#include "base/wire.h"
 
 namespace quorum::transport {
 

@@ -7,8 +7,8 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/generation.h"
-#include "service/base/overloaded.h"
+#include "base/generation.h"
+#include "base/overloaded.h"
 #include "service/raft/on_hand_over.h"
 #include "service/shard/peers/fetch_entries.h"
 #include "service/shard/peers/stranded_replicas.h"

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/format_level.h"
+#include "base/check.h"
+#include "base/format_level.h"
 #include "service/raft/on_resign.h"
 #include "service/shard/router.h"
 

@@ -8,9 +8,9 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/check.h"
-#include "service/base/overloaded.h"
-#include "service/base/plant.h"
+#include "base/check.h"
+#include "base/overloaded.h"
+#include "base/plant.h"
 #include "service/raft/on_timer.h"
 #include "service/shard/peers/agreement.h"
 

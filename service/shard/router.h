@@ -35,10 +35,10 @@
 #include <functional>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/mailbox.h"
-#include "service/base/prng.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/mailbox.h"
+#include "base/prng.h"
+#include "base/time.h"
 #include "service/raft/effect.h"
 #include "service/raft/event.h"
 #include "service/shard/api/client_calls.h"

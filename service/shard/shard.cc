@@ -7,7 +7,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/overloaded.h"
+#include "base/overloaded.h"
 #include "service/shard/router.h"
 #include "service/shard/state/caller.h"
 

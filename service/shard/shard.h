@@ -25,9 +25,9 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
+#include "base/time.h"
 #include "service/raft/replica.h"
 #include "service/raft/soundness.h"
 #include "service/shard/api/client_calls.h"

@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "service/base/generation.h"
+#include "base/generation.h"
 #include "service/shard/state/log_points.h"
 
 namespace quorum::shard {

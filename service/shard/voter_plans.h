@@ -13,8 +13,8 @@
 #include <set>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/plan_steps.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/peers/session_tables.h"

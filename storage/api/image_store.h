@@ -19,8 +19,8 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "service/base/ids.h"
-#include "service/base/log_point.h"
+#include "base/ids.h"
+#include "base/log_point.h"
 #include "storage/api/read_turn.h"
 
 namespace quorum::storage {

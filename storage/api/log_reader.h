@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
-#include "service/base/log/record_batch.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
+#include "base/log/record_batch.h"
 #include "storage/api/read_turn.h"
 
 namespace quorum::storage {

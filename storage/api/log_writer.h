@@ -8,8 +8,8 @@
 #include <functional>
 #include <optional>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "storage/api/write_set.h"
 
 namespace quorum::storage {

@@ -12,14 +12,14 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/cluster/election_state.h"
-#include "service/base/cluster/known_starts.h"
-#include "service/base/cluster/voter_set.h"
-#include "service/base/generation.h"
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
-#include "service/base/log/producer.h"
-#include "service/base/log_point.h"
+#include "base/cluster/election_state.h"
+#include "base/cluster/known_starts.h"
+#include "base/cluster/voter_set.h"
+#include "base/generation.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
+#include "base/log/producer.h"
+#include "base/log_point.h"
 
 namespace quorum::storage {
 

@@ -8,7 +8,7 @@
 
 #include <atomic>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::storage {
 

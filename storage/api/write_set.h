@@ -11,14 +11,14 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/cluster/election_state.h"
-#include "service/base/cluster/voter_set.h"
-#include "service/base/generation.h"
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
-#include "service/base/log/producer.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/log_point.h"
+#include "base/cluster/election_state.h"
+#include "base/cluster/voter_set.h"
+#include "base/generation.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
+#include "base/log/producer.h"
+#include "base/log/record_batch.h"
+#include "base/log_point.h"
 
 namespace quorum::storage {
 
@@ -112,7 +112,7 @@ struct PutCatalogPosition {
   Offset offset;
 };
 
-// Raises the format level of the directory (service/base/format_level.h). It is written before
+// Raises the format level of the directory (base/format_level.h). It is written before
 // anything of that level, and may be repeated. The writer never lowers the level.
 struct PutFormatLevel {
   uint32_t level = 0;
@@ -180,7 +180,7 @@ struct WriteSet {
   // (docs/internals/architecture.md, "The acked floor").
   bool exact_floor = false;
   // True if the set must be synced even without `writes`. Each synced write stores the changes of
-  // KnownStarts (service/base/cluster/known_starts.h), and some of them cannot wait for the next
+  // KnownStarts (base/cluster/known_starts.h), and some of them cannot wait for the next
   // one.
   bool stores_starts = false;
 

@@ -8,8 +8,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "service/base/crc32c.h"
-#include "service/base/little_endian.h"
+#include "base/crc32c.h"
+#include "base/little_endian.h"
 #include "storage/directory/data_directory.h"
 
 namespace quorum::storage {

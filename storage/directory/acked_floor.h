@@ -34,7 +34,7 @@
 #include <string>
 #include <utility>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "storage/layout/store_error.h"
 
 namespace quorum::storage {

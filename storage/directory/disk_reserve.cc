@@ -8,7 +8,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "storage/directory/data_directory.h"
 
 namespace quorum::storage {

@@ -7,7 +7,7 @@
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/format_level.h"
+#include "base/format_level.h"
 #include "storage/directory/acked_floor.h"
 #include "storage/directory/data_directory.h"
 #include "storage/directory/read_only_store.h"

@@ -15,8 +15,8 @@
 #include <optional>
 #include <string>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
 #include "storage/api/recovery.h"
 #include "storage/directory/data_directory.h"
 #include "storage/directory/engine.h"

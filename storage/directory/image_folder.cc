@@ -19,7 +19,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "storage/directory/data_directory.h"
 
 namespace quorum::storage {

@@ -11,7 +11,7 @@
 #include <array>
 #include <string>
 
-#include "service/base/system_clock.h"
+#include "base/system_clock.h"
 #include "storage/api/log_writer.h"
 #include "storage/directory/fold_pace.h"
 #include "storage/directory/image_folder.h"

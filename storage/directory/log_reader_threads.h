@@ -8,7 +8,7 @@
 #include <cstddef>
 #include <functional>
 
-#include "service/base/system_clock.h"
+#include "base/system_clock.h"
 #include "storage/api/log_reader.h"
 #include "storage/directory/read_queue.h"
 #include "storage/layout/image.h"

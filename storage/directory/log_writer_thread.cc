@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/turns/borrower.h"
+#include "base/check.h"
+#include "base/turns/borrower.h"
 #include "storage/layout/starts_codec.h"
 #include "storage/layout/write_encoder.h"
 

@@ -34,11 +34,11 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/cluster/known_starts.h"
-#include "service/base/ids.h"
-#include "service/base/meters/histogram.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/cluster/known_starts.h"
+#include "base/ids.h"
+#include "base/meters/histogram.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "storage/api/log_writer.h"
 #include "storage/api/sync_watchdog.h"
 #include "storage/directory/acked_floor.h"

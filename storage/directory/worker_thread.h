@@ -14,7 +14,7 @@
 #include <thread>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 
 namespace quorum::storage {
 

@@ -29,9 +29,9 @@
 #include "absl/status/status_macros.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/format_level.h"
-#include "service/base/log/record_image.h"
-#include "service/base/plant.h"
+#include "base/format_level.h"
+#include "base/log/record_image.h"
+#include "base/plant.h"
 
 namespace quorum::storage {
 

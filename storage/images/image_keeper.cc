@@ -13,7 +13,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "storage/images/fold.h"
 #include "storage/images/image_recovery.h"
 

@@ -30,7 +30,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "service/base/digest.h"
+#include "base/digest.h"
 #include "storage/api/image_store.h"
 #include "storage/api/log_reader.h"
 #include "storage/api/log_writer.h"

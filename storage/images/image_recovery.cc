@@ -14,8 +14,8 @@
 #include "absl/status/status_macros.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/digest.h"
+#include "base/check.h"
+#include "base/digest.h"
 #include "storage/layout/field_line.h"
 #include "storage/layout/recover.h"
 

@@ -8,7 +8,7 @@
 
 #include "absl/status/status_macros.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/digest.h"
+#include "base/digest.h"
 #include "storage/images/stored_image.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/read_batches.h"

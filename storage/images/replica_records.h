@@ -9,8 +9,8 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
-#include "service/base/ids.h"
-#include "service/base/log/record_image.h"
+#include "base/ids.h"
+#include "base/log/record_image.h"
 #include "storage/api/recovery.h"
 #include "storage/images/image_files.h"
 #include "storage/layout/image.h"

@@ -10,8 +10,8 @@
 #include <optional>
 #include <string>
 
-#include "service/base/ids.h"
-#include "service/base/log/record_image.h"
+#include "base/ids.h"
+#include "base/log/record_image.h"
 #include "storage/layout/image.h"
 #include "storage/layout/store_error.h"
 
@@ -31,7 +31,7 @@ using LineSink = std::function<void(const std::string&)>;
 std::optional<FatalError> DumpNode(const Image& image, DumpFormat format, const LineSink& sink);
 
 // Returns the partition that a person means who names a topic by the short form of its id
-// (service/base/cluster/founding_number.h). Returns `asked` if the directory has a topic with
+// (base/cluster/founding_number.h). Returns `asked` if the directory has a topic with
 // exactly that id, or if not exactly one of its topics has that short form.
 PartitionId ExpandShortForm(const Image& image, PartitionId asked);
 

@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <limits>
 
-#include "service/base/check.h"
-#include "service/base/log/snapshot_codec.h"
+#include "base/check.h"
+#include "base/log/snapshot_codec.h"
 
 namespace quorum::storage {
 namespace {

@@ -19,8 +19,8 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
-#include "service/base/ids.h"
-#include "service/base/log_point.h"
+#include "base/ids.h"
+#include "base/log_point.h"
 #include "storage/layout/image.h"
 
 namespace quorum::storage {

@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/digest.h"
-#include "service/base/format_level.h"
-#include "service/base/generation.h"
-#include "service/base/log/control_record.h"
-#include "service/base/recovery/recovery_files.h"
+#include "base/digest.h"
+#include "base/format_level.h"
+#include "base/generation.h"
+#include "base/log/control_record.h"
+#include "base/recovery/recovery_files.h"
 
 namespace quorum::storage {
 namespace {

@@ -1,5 +1,5 @@
 // The two steps of a recovery from a lost majority that need a data directory
-// (service/base/recovery/recovery_plan.h). They see the store only as it was opened, so they work
+// (base/recovery/recovery_plan.h). They see the store only as it was opened, so they work
 // on every kind of disk.
 //
 // Thread: pure functions.
@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "service/base/recovery/recovery_plan.h"
+#include "base/recovery/recovery_plan.h"
 #include "storage/api/recovery.h"
 #include "storage/api/write_set.h"
 #include "storage/layout/store_error.h"

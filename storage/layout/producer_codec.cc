@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <optional>
 
+#include "base/log/snapshot_codec.h"
 #include "quorum/storage/v1/storage.pb.h"
-#include "service/base/log/snapshot_codec.h"
 
 namespace quorum::storage {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "service/base/log/producer.h"
+#include "base/log/producer.h"
 #include "storage/layout/value_codec.h"
 
 namespace quorum::storage {

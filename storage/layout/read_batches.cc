@@ -8,7 +8,7 @@
 
 #include "absl/status/status_macros.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/log/snapshot_codec.h"
+#include "base/log/snapshot_codec.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/value_codec.h"
 

@@ -19,8 +19,8 @@
 #include <string>
 #include <vector>
 
-#include "service/base/cluster/known_starts.h"
-#include "service/base/ids.h"
+#include "base/cluster/known_starts.h"
+#include "base/ids.h"
 #include "storage/api/recovery.h"
 #include "storage/layout/image.h"
 #include "storage/layout/store_error.h"

@@ -2,9 +2,9 @@
 
 #include <utility>
 
+#include "base/check.h"
+#include "base/cluster/key_message.h"
 #include "quorum/storage/v1/storage.pb.h"
-#include "service/base/check.h"
-#include "service/base/cluster/key_message.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/value_codec.h"
 

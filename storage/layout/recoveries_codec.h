@@ -7,7 +7,7 @@
 
 #include <optional>
 
-#include "service/base/generation.h"
+#include "base/generation.h"
 #include "storage/layout/image.h"
 #include "storage/layout/store_error.h"
 

@@ -19,7 +19,7 @@
 
 #include "absl/status/status_macros.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/log/control_record.h"
+#include "base/log/control_record.h"
 #include "storage/api/write_set.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/producer_recovery.h"

@@ -8,9 +8,9 @@
 #include <optional>
 #include <string>
 
-#include "service/base/cluster/election_state.h"
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
+#include "base/cluster/election_state.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
 #include "storage/api/recovery.h"
 #include "storage/layout/image.h"
 #include "storage/layout/store_error.h"

@@ -6,11 +6,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/check.h"
+#include "base/cluster/key_message.h"
+#include "base/log/field_sequence.h"
+#include "base/wire.h"
 #include "quorum/storage/v1/storage.pb.h"
-#include "service/base/check.h"
-#include "service/base/cluster/key_message.h"
-#include "service/base/log/field_sequence.h"
-#include "service/base/wire.h"
 #include "storage/layout/key_codec.h"
 
 namespace quorum::storage {

@@ -1,4 +1,4 @@
-// The values about starts of data directories (service/base/cluster/known_starts.h), wrapped like
+// The values about starts of data directories (base/cluster/known_starts.h), wrapped like
 // every other value (value_codec.h). Decode functions return DATA_LOSS for damage and UNIMPLEMENTED
 // for an unknown version.
 //
@@ -12,7 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "service/base/cluster/known_starts.h"
+#include "base/cluster/known_starts.h"
 #include "storage/layout/image.h"
 #include "storage/layout/store_error.h"
 #include "storage/layout/value_codec.h"

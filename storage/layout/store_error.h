@@ -8,7 +8,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "service/base/fatal_error.h"
+#include "base/fatal_error.h"
 
 namespace quorum::storage {
 

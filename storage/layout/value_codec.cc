@@ -5,13 +5,13 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/crc32c.h"
-#include "service/base/format_level.h"
-#include "service/base/little_endian.h"
-#include "service/base/log/field_sequence.h"
-#include "service/base/log/snapshot_codec.h"
-#include "service/base/wire.h"
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "base/format_level.h"
+#include "base/little_endian.h"
+#include "base/log/field_sequence.h"
+#include "base/log/snapshot_codec.h"
+#include "base/wire.h"
 
 namespace quorum::storage {
 namespace {

@@ -22,10 +22,10 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "service/base/cluster/election_state.h"
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
+#include "base/cluster/election_state.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
 #include "storage/api/recovery.h"
 #include "storage/layout/image.h"
 

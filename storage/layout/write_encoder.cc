@@ -2,9 +2,9 @@
 
 #include <string>
 
-#include "service/base/check.h"
-#include "service/base/format_level.h"
-#include "service/base/log/snapshot_codec.h"
+#include "base/check.h"
+#include "base/format_level.h"
+#include "base/log/snapshot_codec.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/producer_codec.h"
 #include "storage/layout/recoveries_codec.h"

@@ -8,8 +8,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
 #include "storage/api/recovery.h"
 #include "storage/api/write_set.h"
 #include "storage/layout/image.h"

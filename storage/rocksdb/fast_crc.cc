@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "service/base/crc32c.h"
+#include "base/crc32c.h"
 
 namespace quorum::storage {
 namespace {

@@ -9,11 +9,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/check.h"
 #include "rocksdb/convenience.h"
 #include "rocksdb/db.h"
 #include "rocksdb/metadata.h"
 #include "rocksdb/table_properties.h"
-#include "service/base/check.h"
 #include "storage/directory/data_directory.h"
 #include "storage/layout/key_codec.h"
 

@@ -35,9 +35,9 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "storage/api/log_writer.h"
 #include "storage/directory/log_writer_thread.h"
 #include "storage/directory/worker_thread.h"

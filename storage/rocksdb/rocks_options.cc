@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "storage/layout/image.h"
 #include "storage/layout/store_error.h"
 #include "storage/rocksdb/background_pace.h"

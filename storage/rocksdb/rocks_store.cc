@@ -9,7 +9,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "storage/directory/image_threads.h"
 #include "storage/layout/starts_codec.h"
 #include "storage/layout/write_encoder.h"

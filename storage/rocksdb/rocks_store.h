@@ -24,7 +24,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "storage/api/image_store.h"
 #include "storage/api/log_reader.h"
 #include "storage/api/recovery.h"

@@ -31,8 +31,8 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
-#include "service/base/crc32c.h"
-#include "service/base/little_endian.h"
+#include "base/crc32c.h"
+#include "base/little_endian.h"
 #include "storage/layout/key_codec.h"
 #include "storage/rocksdb/write_mark.h"
 

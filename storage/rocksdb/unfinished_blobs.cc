@@ -6,7 +6,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::storage {
 namespace {

@@ -17,8 +17,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "service/base/crc32c.h"
-#include "service/base/little_endian.h"
+#include "base/crc32c.h"
+#include "base/little_endian.h"
 
 namespace quorum::storage {
 namespace {

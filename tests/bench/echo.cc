@@ -5,7 +5,7 @@
 
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "tests/bench/unary_caller.h"
 
 namespace quorum::bench {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/system_clock.h"
+#include "base/system_clock.h"
 #include "tests/bench/closed_loop.h"
 
 namespace quorum::bench {

@@ -3,8 +3,8 @@
 #include <chrono>
 #include <utility>
 
+#include "base/check.h"
 #include "etcd/etcd_kv.grpc.pb.h"
-#include "service/base/check.h"
 #include "tests/bench/channels.h"
 #include "tests/bench/poll.h"
 #include "tests/bench/unary_caller.h"

@@ -8,7 +8,7 @@
 #include <cstddef>
 #include <string>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "tests/bench/histogram.h"
 
 namespace quorum::bench {

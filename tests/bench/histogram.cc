@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::bench {
 namespace {

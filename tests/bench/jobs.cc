@@ -12,13 +12,13 @@
 #include <utility>
 #include <variant>
 
+#include "base/check.h"
 #include "client/consume.h"
 #include "client/consumer.h"
 #include "client/keyed_table.h"
 #include "client/kv.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
-#include "service/base/check.h"
 #include "tests/bench/runs.h"
 #include "tests/bench/workload.h"
 

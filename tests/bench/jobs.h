@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::bench {
 

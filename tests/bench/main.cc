@@ -15,7 +15,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
-#include "service/base/system_clock.h"
+#include "base/system_clock.h"
 #include "tests/bench/echo.h"
 #include "tests/bench/jobs.h"
 #include "tests/bench/runs.h"

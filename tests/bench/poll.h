@@ -6,8 +6,8 @@
 
 #include <functional>
 
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/mutex.h"
+#include "base/time.h"
 
 namespace quorum::bench {
 

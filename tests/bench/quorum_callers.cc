@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "base/check.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/check.h"
 #include "tests/bench/channels.h"
 #include "tests/bench/unary_caller.h"
 

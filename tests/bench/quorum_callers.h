@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "tests/bench/caller.h"
 #include "tests/bench/workload.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "tests/bench/poll.h"
 
 namespace quorum::bench {

@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
+#include "base/time.h"
 #include "quorum/v1/admin.grpc.pb.h"
-#include "service/base/time.h"
 #include "tests/bench/channels.h"
 
 namespace quorum::bench {

@@ -6,8 +6,8 @@
 #include <optional>
 #include <utility>
 
-#include "service/base/check.h"
-#include "service/base/mutex.h"
+#include "base/check.h"
+#include "base/mutex.h"
 #include "tests/bench/channels.h"
 #include "tests/bench/etcd_client.h"
 #include "tests/bench/http_get.h"

@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "tests/bench/channels.h"
 #include "tests/bench/echo.h"
 #include "tests/bench/fsync_floor.h"

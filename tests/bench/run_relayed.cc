@@ -10,8 +10,8 @@
 #include <thread>
 #include <vector>
 
+#include "base/check.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/check.h"
 #include "tests/bench/channels.h"
 #include "tests/bench/poll.h"
 #include "tests/bench/quorum_cluster.h"

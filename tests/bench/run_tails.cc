@@ -18,8 +18,8 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/check.h"
 #include "tests/bench/channels.h"
 #include "tests/bench/histogram.h"
 #include "tests/bench/quorum_cluster.h"

@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "tests/bench/closed_loop.h"
 #include "tests/bench/resources.h"
 #include "tests/bench/workload.h"

@@ -6,7 +6,7 @@
 #include <cstring>
 
 #include "absl/strings/str_format.h"
-#include "service/base/prng.h"
+#include "base/prng.h"
 
 namespace quorum::bench {
 

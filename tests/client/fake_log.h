@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
-#include "service/base/prng.h"
+#include "base/mutex.h"
+#include "base/prng.h"
 #include "tests/client/fake_node.h"
 
 namespace quorum::client {

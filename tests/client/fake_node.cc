@@ -4,8 +4,8 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/check.h"
 #include "google/rpc/error_details.pb.h"
-#include "service/base/check.h"
 
 namespace quorum::client {
 

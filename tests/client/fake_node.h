@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
 #include "google/rpc/code.pb.h"
 #include "google/rpc/status.pb.h"
 #include "quorum/v1/admin.grpc.pb.h"
@@ -27,7 +28,6 @@
 #include "quorum/v1/lead.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
 #include "quorum/v1/turn.grpc.pb.h"
-#include "service/base/mutex.h"
 
 namespace quorum::client {
 

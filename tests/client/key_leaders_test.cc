@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/system_clock.h"
 #include "client/kv.h"
 #include "client/partitioner.h"
 #include "client/quorum_client.h"
-#include "service/base/system_clock.h"
 #include "tests/client/fake_node.h"
 
 namespace quorum::client {

@@ -11,11 +11,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/mutex.h"
 #include "client/cpp/calls/client_core.h"
 #include "client/cpp/calls/waiter.h"
 #include "client/key_stub.h"
 #include "client/quorum_client.h"
-#include "service/base/mutex.h"
 #include "tests/client/fake_node.h"
 
 namespace quorum::client {

@@ -14,10 +14,10 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
+#include "base/mutex.h"
+#include "base/system_clock.h"
 #include "client/lead.h"
 #include "client/quorum_client.h"
-#include "service/base/mutex.h"
-#include "service/base/system_clock.h"
 #include "tests/client/fake_node.h"
 
 namespace quorum::client {

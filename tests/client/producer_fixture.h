@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
-#include "service/base/mutex.h"
 #include "tests/client/fake_log.h"
 #include "tests/client/fake_node.h"
 

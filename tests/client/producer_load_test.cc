@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
+#include "base/mutex.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
-#include "service/base/mutex.h"
 #include "tests/client/producer_fixture.h"
 
 namespace quorum::client {

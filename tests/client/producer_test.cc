@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/mutex.h"
 #include "client/get.h"
 #include "client/quorum_client.h"
-#include "service/base/mutex.h"
 #include "tests/client/fake_log.h"
 #include "tests/client/producer_fixture.h"
 

@@ -12,10 +12,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/mutex.h"
+#include "base/system_clock.h"
 #include "client/append_outcome.h"
 #include "client/producer.h"
-#include "service/base/mutex.h"
-#include "service/base/system_clock.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/producer_fixture.h"
 

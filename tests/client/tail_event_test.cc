@@ -8,8 +8,8 @@
 #include <type_traits>
 #include <variant>
 
+#include "base/overloaded.h"
 #include "client/system_clock.h"
-#include "service/base/overloaded.h"
 
 namespace quorum::client {
 namespace {

@@ -18,11 +18,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/mutex.h"
 #include "client/cpp/calls/waiter.h"
 #include "client/cpp/read/consumer_queue.h"
 #include "client/cpp/read/tail_flow.h"
 #include "client/quorum_client.h"
-#include "service/base/mutex.h"
 #include "tests/client/fake_node.h"
 
 namespace quorum::client {

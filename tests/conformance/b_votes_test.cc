@@ -6,7 +6,7 @@
 
 #include <vector>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/raft/effect.h"
 #include "service/raft/errors.h"
 #include "service/raft/messages.h"

@@ -5,8 +5,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "service/base/ids.h"
-#include "service/base/prng.h"
+#include "base/ids.h"
+#include "base/prng.h"
 #include "service/raft/effect.h"
 #include "service/raft/errors.h"
 #include "service/raft/messages.h"

@@ -4,7 +4,7 @@
 
 #include <chrono>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/raft/effect.h"
 #include "service/raft/messages.h"
 #include "service/raft/trace.h"

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/raft/effect.h"
 #include "service/raft/messages.h"
 #include "service/raft/trace.h"

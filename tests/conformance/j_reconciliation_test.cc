@@ -7,8 +7,8 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
 #include "service/raft/effect.h"
 #include "service/raft/errors.h"
 #include "service/raft/messages.h"

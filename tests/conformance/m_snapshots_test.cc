@@ -7,9 +7,9 @@
 #include <cstdint>
 #include <optional>
 
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
 #include "gtest/gtest.h"
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
 #include "service/raft/effect.h"
 #include "service/raft/event.h"
 #include "service/raft/messages.h"

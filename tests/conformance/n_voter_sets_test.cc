@@ -9,9 +9,9 @@
 #include <cstdint>
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
-#include "service/base/log/control_record.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
+#include "base/log/control_record.h"
 #include "service/raft/effect.h"
 #include "service/raft/messages.h"
 #include "service/raft/trace.h"

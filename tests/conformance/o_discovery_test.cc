@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/effect.h"
 #include "service/raft/errors.h"
 #include "service/raft/messages.h"

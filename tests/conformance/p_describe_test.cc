@@ -8,7 +8,7 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/raft/messages.h"
 #include "service/raft/replica.h"
 #include "service/raft/trace.h"

@@ -1,6 +1,6 @@
 // Group Q of the conformance list: helpers, as a replica uses them. C-149 and C-150 are in
 // tests/service/raft (leader_epochs_test, log_shape_test), and C-151 is in
-// tests/service/base/voter_set_test. C-152 is about Kafka's threshold purgatory. Here its part is
+// tests/base/voter_set_test. C-152 is about Kafka's threshold purgatory. Here its part is
 // taken by the pending appends and the parked Fetches of a leader.
 
 #include <gmock/gmock.h>
@@ -10,7 +10,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/raft/effect.h"
 #include "service/raft/messages.h"
 #include "service/raft/roles.h"

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "service/base/overloaded.h"
+#include "base/overloaded.h"
 #include "tests/conformance/replica_harness.h"
 
 namespace quorum::conformance {

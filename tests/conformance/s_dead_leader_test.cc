@@ -8,8 +8,8 @@
 #include <initializer_list>
 #include <utility>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/event.h"
 #include "service/raft/messages.h"
 #include "service/raft/roles.h"

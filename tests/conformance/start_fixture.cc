@@ -10,9 +10,9 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/log/record_codec.h"
-#include "service/base/log/record_image.h"
-#include "service/base/log/snapshot_codec.h"
+#include "base/log/record_codec.h"
+#include "base/log/record_image.h"
+#include "base/log/snapshot_codec.h"
 
 namespace quorum::shard {
 

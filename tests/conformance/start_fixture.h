@@ -20,13 +20,13 @@
 #include <string>
 #include <utility>
 
+#include "base/check.h"
+#include "base/cleanup_policy.h"
+#include "base/format_level.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
+#include "base/time.h"
 #include "gtest/gtest.h"
-#include "service/base/check.h"
-#include "service/base/cleanup_policy.h"
-#include "service/base/format_level.h"
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
-#include "service/base/time.h"
 #include "service/raft/replica.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/shard_config.h"

@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <optional>
 
+#include "base/grant.h"
+#include "base/prng.h"
 #include "gtest/gtest.h"
-#include "service/base/grant.h"
-#include "service/base/prng.h"
 #include "tests/conformance/start_fixture.h"
 
 namespace quorum::shard {

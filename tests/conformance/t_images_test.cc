@@ -5,11 +5,11 @@
 #include <string>
 #include <vector>
 
+#include "base/digest.h"
+#include "base/generation.h"
+#include "base/log/producer.h"
+#include "base/log/record_image.h"
 #include "gtest/gtest.h"
-#include "service/base/digest.h"
-#include "service/base/generation.h"
-#include "service/base/log/producer.h"
-#include "service/base/log/record_image.h"
 #include "tests/conformance/start_fixture.h"
 
 namespace quorum::shard {

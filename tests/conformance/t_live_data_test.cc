@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/log/record_image.h"
+#include "base/prng.h"
 #include "gtest/gtest.h"
-#include "service/base/log/record_image.h"
-#include "service/base/prng.h"
 #include "tests/conformance/start_fixture.h"
 
 namespace quorum::shard {

@@ -11,10 +11,10 @@
 #include <variant>
 #include <vector>
 
+#include "base/digest.h"
+#include "base/log/snapshot_codec.h"
+#include "base/prng.h"
 #include "gtest/gtest.h"
-#include "service/base/digest.h"
-#include "service/base/log/snapshot_codec.h"
-#include "service/base/prng.h"
 #include "tests/conformance/start_fixture.h"
 
 namespace quorum::shard {

@@ -8,8 +8,8 @@
 #include <variant>
 #include <vector>
 
+#include "base/log/producer.h"
 #include "gtest/gtest.h"
-#include "service/base/log/producer.h"
 #include "storage/layout/read_batches.h"
 #include "tests/conformance/start_fixture.h"
 

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/ids.h"
 #include "gtest/gtest.h"
-#include "service/base/ids.h"
 #include "service/raft/voter_plan.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/peer_messages.h"

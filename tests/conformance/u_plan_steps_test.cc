@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
 #include "service/raft/messages.h"
 #include "service/raft/plan_steps.h"
 #include "service/raft/voter_plan.h"

@@ -10,12 +10,12 @@
 #include <utility>
 #include <vector>
 
+#include "base/cluster/election_state.h"
+#include "base/cluster/voter_set.h"
+#include "base/digest.h"
+#include "base/ids.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "service/base/cluster/election_state.h"
-#include "service/base/cluster/voter_set.h"
-#include "service/base/digest.h"
-#include "service/base/ids.h"
 #include "service/raft/voter_plan.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/conformance/start_fixture.h"

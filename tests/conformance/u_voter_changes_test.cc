@@ -6,8 +6,8 @@
 
 #include <variant>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
 #include "service/raft/effect.h"
 #include "service/raft/messages.h"
 #include "service/raft/trace.h"

@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/generation.h"
+#include "base/generation.h"
 #include "service/raft/effect.h"
 #include "service/raft/errors.h"
 #include "tests/conformance/replica_harness.h"

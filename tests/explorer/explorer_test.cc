@@ -6,7 +6,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/plant_testing.h"
+#include "base/plant_testing.h"
 #include "tests/explorer/history.h"
 #include "tests/explorer/local_steps.h"
 #include "tests/explorer/machine.h"

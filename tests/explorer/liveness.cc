@@ -2,7 +2,7 @@
 
 #include <tuple>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/raft/config.h"
 #include "tests/explorer/history.h"
 #include "tests/explorer/machine.h"

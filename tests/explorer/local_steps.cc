@@ -2,7 +2,7 @@
 
 #include <variant>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "tests/explorer/fingerprint.h"
 
 namespace quorum::explorer {

@@ -5,9 +5,9 @@
 #include <type_traits>
 #include <utility>
 
-#include "service/base/check.h"
-#include "service/base/cluster/voter_set.h"
-#include "service/base/overloaded.h"
+#include "base/check.h"
+#include "base/cluster/voter_set.h"
+#include "base/overloaded.h"
 #include "service/raft/config.h"
 #include "service/raft/on_fetch.h"
 #include "service/raft/state.h"

@@ -20,10 +20,10 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/cluster/election_state.h"
-#include "service/base/ids.h"
-#include "service/base/prng.h"
-#include "service/base/time.h"
+#include "base/cluster/election_state.h"
+#include "base/ids.h"
+#include "base/prng.h"
+#include "base/time.h"
 #include "service/raft/effect.h"
 #include "service/raft/event.h"
 #include "service/raft/messages.h"

@@ -13,7 +13,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
-#include "service/base/plant_testing.h"
+#include "base/plant_testing.h"
 #include "tests/explorer/search.h"
 #include "tests/explorer/world.h"
 #include "tests/explorer/worlds.h"

@@ -6,8 +6,8 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/overloaded.h"
+#include "base/check.h"
+#include "base/overloaded.h"
 #include "tests/explorer/machine.h"
 
 namespace quorum::explorer {

@@ -8,7 +8,7 @@
 
 #include "absl/container/flat_hash_set.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "tests/explorer/history.h"
 #include "tests/explorer/liveness.h"
 #include "tests/explorer/model.h"

@@ -5,7 +5,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::explorer {
 

@@ -9,8 +9,8 @@
 #include <cstdint>
 #include <string>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
 
 namespace quorum::explorer {
 

@@ -2,8 +2,8 @@
 
 #include <cstddef>
 
-#include "service/base/check.h"
-#include "service/base/plant_testing.h"
+#include "base/check.h"
+#include "base/plant_testing.h"
 #include "tests/explorer/history.h"
 #include "tests/sim/plant_names.h"
 

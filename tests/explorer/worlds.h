@@ -17,7 +17,7 @@ const std::vector<World>& Worlds();
 const World* FindWorld(absl::string_view name);
 
 struct PlantedBug {
-  // A name of service/base/plant.h.
+  // A name of base/plant.h.
   const char* name;
   // One of Worlds(), in which the core breaks no rule without the bug.
   const char* world;

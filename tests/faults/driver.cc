@@ -22,6 +22,9 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "base/mutex.h"
+#include "base/prng.h"
+#include "base/system_clock.h"
 #include "client/admin.h"
 #include "client/bootstrap.h"
 #include "client/consume.h"
@@ -34,9 +37,6 @@
 #include "client/partitioner.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
-#include "service/base/mutex.h"
-#include "service/base/prng.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client {
 namespace {

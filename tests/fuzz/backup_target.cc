@@ -11,11 +11,11 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_format.h"
+#include "base/backup/tar_writer.h"
+#include "base/check.h"
 #include "client/quorumctl/backup/backup_tar.h"
-#include "service/base/backup/tar_writer.h"
-#include "service/base/check.h"
+#include "tests/base/text/string_source.h"
 #include "tests/fuzz/parser.h"
-#include "tests/service/base/text/string_source.h"
 
 namespace quorum::fuzz {
 namespace {

@@ -13,16 +13,16 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "base/check.h"
+#include "base/text/line_reader.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/records/append_json.h"
 #include "client/quorumctl/records/append_lines.h"
 #include "client/quorumctl/security/access_file.h"
 #include "google/protobuf/util/json_util.h"
 #include "quorum/v1/record.pb.h"
-#include "service/base/check.h"
-#include "service/base/text/line_reader.h"
-#include "service/base/text/shown.h"
+#include "tests/base/text/string_source.h"
 #include "tests/fuzz/parser.h"
-#include "tests/service/base/text/string_source.h"
 
 namespace quorum::fuzz {
 namespace {

@@ -7,8 +7,8 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "service/access/key_set.h"
-#include "service/base/check.h"
+#include "base/access/key_set.h"
+#include "base/check.h"
 #include "tests/fuzz/parser.h"
 
 namespace quorum::fuzz {

@@ -7,15 +7,15 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "base/check.h"
+#include "base/log/compressed_form.h"
+#include "base/log/control_record.h"
+#include "base/log/producer.h"
+#include "base/log/record_batch.h"
+#include "base/log/record_check.h"
+#include "base/log/record_codec.h"
+#include "base/log/record_image.h"
 #include "quorum/v1/record.pb.h"
-#include "service/base/check.h"
-#include "service/base/log/compressed_form.h"
-#include "service/base/log/control_record.h"
-#include "service/base/log/producer.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/log/record_check.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/log/record_image.h"
 #include "tests/fuzz/parser.h"
 #include "tests/fuzz/samples.h"
 

@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "service/base/wire.h"
+#include "base/wire.h"
 #include "tests/fuzz/parser.h"
 
 namespace quorum::fuzz {

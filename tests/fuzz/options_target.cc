@@ -15,12 +15,12 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
-#include "service/base/check.h"
-#include "service/base/text/quantities.h"
-#include "service/base/text/shown.h"
+#include "base/check.h"
+#include "base/text/quantities.h"
+#include "base/text/shown.h"
 #include "service/server/cli/flag_file.h"
+#include "tests/base/text/string_source.h"
 #include "tests/fuzz/parser.h"
-#include "tests/service/base/text/string_source.h"
 
 namespace quorum::fuzz {
 namespace {

@@ -1,8 +1,8 @@
 #include "tests/fuzz/parser.h"
 
 #include "absl/strings/escaping.h"
-#include "service/base/check.h"
-#include "service/base/text/shown.h"
+#include "base/check.h"
+#include "base/text/shown.h"
 
 namespace quorum::fuzz {
 

@@ -15,7 +15,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
-#include "service/base/prng.h"
+#include "base/prng.h"
 
 namespace quorum::fuzz {
 

@@ -4,8 +4,8 @@
 
 #include <string>
 
-#include "service/base/check.h"
-#include "service/base/prng.h"
+#include "base/check.h"
+#include "base/prng.h"
 #include "tests/fuzz/parser.h"
 
 namespace quorum::fuzz {

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "storage/api/write_set.h"
 #include "storage/images/stored_image.h"
 #include "storage/layout/key_codec.h"

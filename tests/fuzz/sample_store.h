@@ -4,7 +4,7 @@
 
 #pragma once
 
-#include "service/base/recovery/recovery_plan.h"
+#include "base/recovery/recovery_plan.h"
 #include "storage/api/recovery.h"
 #include "tests/sim/disk/memory_image.h"
 

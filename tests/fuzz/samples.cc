@@ -5,12 +5,12 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/crc32c.h"
-#include "service/base/digest.h"
-#include "service/base/log/batch_fields.h"
-#include "service/base/log/control_record.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/wire.h"
+#include "base/crc32c.h"
+#include "base/digest.h"
+#include "base/log/batch_fields.h"
+#include "base/log/control_record.h"
+#include "base/log/record_codec.h"
+#include "base/wire.h"
 #include "storage/layout/key_codec.h"
 #include "tests/storage/store_fixtures.h"
 

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
-#include "service/base/log/record_batch.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
+#include "base/log/record_batch.h"
 
 namespace quorum::fuzz {
 

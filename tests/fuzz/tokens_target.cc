@@ -12,11 +12,11 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/string_view.h"
-#include "service/access/bearer.h"
-#include "service/access/static_token.h"
-#include "service/base/check.h"
+#include "base/access/bearer.h"
+#include "base/access/static_token.h"
+#include "base/check.h"
+#include "tests/base/access/signer.h"
 #include "tests/fuzz/parser.h"
-#include "tests/service/access/signer.h"
 
 namespace quorum::fuzz {
 namespace {

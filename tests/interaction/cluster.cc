@@ -4,8 +4,8 @@
 #include <chrono>
 #include <utility>
 
-#include "service/base/check.h"
-#include "service/base/overloaded.h"
+#include "base/check.h"
+#include "base/overloaded.h"
 #include "tests/interaction/describe.h"
 
 namespace quorum::interaction {

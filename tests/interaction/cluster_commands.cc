@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "tests/interaction/cluster.h"
 #include "tests/interaction/describe.h"
 

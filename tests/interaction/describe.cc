@@ -6,7 +6,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/overloaded.h"
+#include "base/overloaded.h"
 #include "service/raft/errors.h"
 
 namespace quorum::interaction {

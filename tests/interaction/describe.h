@@ -8,7 +8,7 @@
 
 #include <string>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/raft/effect.h"
 #include "service/raft/replica.h"
 #include "tests/interaction/cluster.h"

@@ -16,7 +16,7 @@ expect() {
   fi
 }
 
-printf '%s\n' //service/raft:core //service/raft:replica.cc //service/base:ids >"${graph}"
+printf '%s\n' //service/raft:core //service/raft:replica.cc //base:ids >"${graph}"
 expect 0 "the allowed graph"
 echo @system//:threads >>"${graph}"
 expect 0 "threads are allowed to all"
@@ -24,7 +24,7 @@ echo @system//:glog >>"${graph}"
 expect 1 "a library that is not allowed"
 expect 0 "the same library, allowed" '@system//:glog'
 
-strangers=(//storage/rocksdb:store //service/shard:shard //service/base_not:ids //x/service/base:i)
+strangers=(//storage/rocksdb:store //service/shard:shard //base_not:ids //x/base:i)
 for stranger in "${strangers[@]}"; do
   printf '%s\n' //service/raft:core "${stranger}" >"${graph}"
   expect 1 "${stranger}"
@@ -32,5 +32,5 @@ done
 
 : >"${graph}"
 expect 1 "an empty graph"
-echo //service/base:ids >"${graph}"
+echo //base:ids >"${graph}"
 expect 1 "a graph without its target"

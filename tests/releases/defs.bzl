@@ -52,6 +52,7 @@ def _cpp_example(path):
         deps = [
             "//client",
             "//proto/quorum/v1:key",
+            "//base:basics",
             "//service/base:basics",
             "@system//:absl_strings",
             "@system//:grpc++",

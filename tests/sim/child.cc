@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <iostream>
 
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::sim {
 namespace {

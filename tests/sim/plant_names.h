@@ -3,7 +3,7 @@
 #pragma once
 
 #include "absl/strings/string_view.h"
-#include "service/base/plant.h"
+#include "base/plant.h"
 
 namespace quorum::plants {
 

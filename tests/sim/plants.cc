@@ -5,8 +5,8 @@
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/plant_testing.h"
+#include "base/check.h"
+#include "base/plant_testing.h"
 #include "tests/sim/child.h"
 #include "tests/sim/plant_names.h"
 #include "tests/sim/seed_run.h"

@@ -1,4 +1,4 @@
-// Tests the simulator itself with planted bugs (service/base/plant.h): switches on one known bug of
+// Tests the simulator itself with planted bugs (base/plant.h): switches on one known bug of
 // the product at a time, and expects the simulator to find it. Each seed
 // runs in a process of its own, because a planted bug may end in a failed CHECK.
 //

@@ -7,7 +7,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "tests/sim/child.h"
 
 namespace quorum::sim {

@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "service/base/check.h"
-#include "service/base/time.h"
+#include "base/check.h"
+#include "base/time.h"
 #include "tests/sim/seed_run.h"
 #include "tests/sim/world/statistics.h"
 

@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log/record_batch.h"
+#include "base/time.h"
 #include "tests/sim/oracles/replica_log.h"
 #include "tests/sim/world/event_queue.h"
 #include "tests/sim/world/sim_clock.h"

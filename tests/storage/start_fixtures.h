@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "service/base/log/log_start.h"
+#include "base/log/log_start.h"
 #include "storage/api/write_set.h"
 #include "tests/storage/store_fixtures.h"
 

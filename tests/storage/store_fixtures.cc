@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "service/base/wire.h"
+#include "base/wire.h"
 
 namespace quorum::storage {
 

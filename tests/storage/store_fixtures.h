@@ -5,10 +5,10 @@
 #include <cstdint>
 #include <string>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/time.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
+#include "base/log/record_batch.h"
+#include "base/time.h"
 #include "storage/api/write_set.h"
 #include "storage/layout/recover.h"
 #include "storage/layout/write_encoder.h"

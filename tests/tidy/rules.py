@@ -12,35 +12,35 @@ FILE_BYTES_MAX = 256 * 1024
 
 # What the parts of the frontend and of the transport may see beside themselves.
 _RPC = [
-    "service/base/", "service/raft/", "service/shard/api/", "service/controller/api/",
-    "service/access/", "service/rpc/", "quorum/v1/",
+    "base/", "service/raft/", "service/shard/api/", "service/controller/api/",
+    "base/access/", "service/rpc/", "quorum/v1/",
 ]
 _RUNTIME = _RPC + ["service/transport/runtime/"]
 
 # Layer -> prefixes of the includes of ours that it may see (docs/internals/architecture.md,
 # "Layers").
 LAYERS = {
-    "service/base/grpc_version/": ["service/base/"],
-    "service/base/http/": ["service/base/"],
-    "service/base/json/": ["service/base/"],
-    "service/base/": ["service/base/"],
-    "service/access/": ["service/base/", "service/access/"],
-    "service/lead/": ["service/base/", "service/lead/"],
-    "service/raft/": ["service/base/", "service/raft/"],
-    "storage/api/": ["service/base/", "storage/api/"],
-    "storage/layout/": ["service/base/", "storage/api/", "storage/layout/", "quorum/storage/"],
-    "storage/images/": ["service/base/", "storage/api/", "storage/layout/", "storage/images/"],
+    "base/grpc_version/": ["base/"],
+    "base/http/": ["base/"],
+    "base/json/": ["base/"],
+    "base/access/": ["base/", "base/access/"],
+    "base/": ["base/"],
+    "service/lead/": ["base/", "service/lead/"],
+    "service/raft/": ["base/", "service/raft/"],
+    "storage/api/": ["base/", "storage/api/"],
+    "storage/layout/": ["base/", "storage/api/", "storage/layout/", "quorum/storage/"],
+    "storage/images/": ["base/", "storage/api/", "storage/layout/", "storage/images/"],
     "storage/directory/": [
-        "service/base/", "storage/api/", "storage/layout/", "storage/images/", "storage/directory/",
+        "base/", "storage/api/", "storage/layout/", "storage/images/", "storage/directory/",
     ],
     "storage/rocksdb/": [
-        "service/base/", "storage/api/", "storage/layout/", "storage/directory/",
+        "base/", "storage/api/", "storage/layout/", "storage/directory/",
         "storage/images/", "storage/rocksdb/",
     ],
-    "service/shard/": ["service/base/", "service/raft/", "storage/api/", "service/shard/"],
+    "service/shard/": ["base/", "service/raft/", "storage/api/", "service/shard/"],
     "service/controller/": [
-        "service/base/", "service/raft/", "service/shard/api/", "service/controller/", "quorum/",
-        "service/access/",
+        "base/", "service/raft/", "service/shard/api/", "service/controller/", "quorum/",
+        "base/access/",
     ],
     "service/rpc/": _RPC,
     "service/frontend/": _RPC + ["service/frontend/", "service/lead/"],
@@ -48,8 +48,8 @@ LAYERS = {
     "service/transport/authorizer/": _RUNTIME + ["service/transport/authorizer/"],
     "service/transport/peers/": _RUNTIME + ["service/transport/peers/"],
     "service/transport/listener/": _RUNTIME + ["service/transport/listener/"],
-    "service/server/": ["service/", "storage/", "quorum/"],
-    "client/": ["service/base/", "service/access/", "client/", "quorum/v1/"],
+    "service/server/": ["base/", "base/access/", "service/", "storage/", "quorum/"],
+    "client/": ["base/", "base/access/", "client/", "quorum/v1/"],
 }
 
 # Inside a layer, a folder may use only the folders before it. The layer's own folder comes last.
@@ -79,23 +79,23 @@ SHARD_PARTS = {
     "refills": [], "scrubber": [], "snapshot_pieces": [], "start_calls": [], "trimmer": [],
     "suspicions": [], "voter_plans": [], "witnesses": [],
 }
-_OURS = re.compile(r"^(service|storage|client|tests|quorum|proto)/")
+_OURS = re.compile(r"^(base|service|storage|client|tests|quorum|proto)/")
 
 # Library -> layers that may include it. tests/ may include all of them.
 LIBRARIES = {
     re.compile(r"^(grpcpp|grpc|grpc\+\+)/"): [
-        "service/base/grpc_version/", "service/rpc/", "service/frontend/", "service/transport/",
+        "base/grpc_version/", "service/rpc/", "service/frontend/", "service/transport/",
         "service/server/", "client/",
     ],
     re.compile(r"^google/(protobuf|rpc)/|\.pb\.h$"): [
-        "service/base/grpc_version/",
+        "base/grpc_version/",
         "storage/layout/", "service/controller/",
         "service/rpc/", "service/frontend/", "service/transport/", "service/server/", "client/",
     ],
     re.compile(r"^rocksdb/"): ["storage/rocksdb/"],
     re.compile(r"^(prometheus/|microhttpd)"): ["service/server/"],
     re.compile(r"^(CLI/|nlohmann/)"): [
-        "service/base/http/", "service/base/json/", "service/access/",
+        "base/http/", "base/json/", "base/access/",
         "service/transport/authorizer/", "service/server/", "client/",
     ],
     re.compile(r"^gflags/"): ["service/server/", "client/"],
@@ -125,7 +125,7 @@ BANNED = {
     "lock": (
         r"\bstd::(?:(?:shared_|recursive_|timed_)?mutex|condition_variable(?:_any)?|lock_guard"
         r"|unique_lock|scoped_lock|shared_lock)\b|\babsl::\w*Mutex(?:Lock\w*)?\b",
-        "use the annotated wrapper service/base/mutex.h",
+        "use the annotated wrapper base/mutex.h",
     ),
     "assert": (r"(?<![\w.>])assert\s*\(|#\s*include\s*<cassert>", "use CHECK, which is always on"),
     "exception": (
@@ -221,7 +221,9 @@ def layer_includes(source):
         return
     for number, path in cpp_text.includes(source.text):
         if _OURS.match(path):
-            if not path.startswith(tuple(LAYERS[layer])):
+            # The ACLs lie inside the base, but a layer must name them.
+            is_hidden = path.startswith("base/access/") and "base/access/" not in LAYERS[layer]
+            if is_hidden or not path.startswith(tuple(LAYERS[layer])):
                 yield number, f"{layer[:-1]} may not see {path}"
             continue
         for library, layers in LIBRARIES.items():
@@ -281,7 +283,7 @@ def lock_free(source):
         if re.search(r"\b\w*[mM]utex\w*\b|\bcondition_variable\b|\w*_lock\b", line):
             yield number, "no locks here: a partition is touched by one thread for life"
     for number, path in cpp_text.includes(source.text):
-        if path in ("mutex", "service/base/mutex.h", "condition_variable", "shared_mutex"):
+        if path in ("mutex", "base/mutex.h", "condition_variable", "shared_mutex"):
             yield number, f"no locks here, so no {path}"
 
 
@@ -295,7 +297,7 @@ def pure_core(source):
 
 
 _REAL_WORLD = re.compile(
-    r"^(thread|future|unistd\.h|sys/|netinet/|grpc/|service/base/(system_clock\.h|net/)"
+    r"^(thread|future|unistd\.h|sys/|netinet/|grpc/|base/(system_clock\.h|net/)"
     r"|grpcpp/(?!support/|impl/codegen/proto_utils\.h))|\.grpc\.pb\.h$"
 )
 

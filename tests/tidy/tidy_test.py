@@ -99,10 +99,10 @@ class RulesTest(unittest.TestCase):
 
     def test_layer_includes(self):
         for path, bad, good in [
-            ("service/base/a.h", "service/raft/b.h", "service/base/b.h"),
-            ("service/raft/a.h", "storage/api/b.h", "service/base/b.h"),
+            ("base/a.h", "service/raft/b.h", "base/b.h"),
+            ("service/raft/a.h", "storage/api/b.h", "base/b.h"),
             ("service/raft/a.cc", "quorum/v1/record.pb.h", "service/raft/b.h"),
-            ("storage/api/a.h", "service/raft/b.h", "service/base/b.h"),
+            ("storage/api/a.h", "service/raft/b.h", "base/b.h"),
             ("storage/directory/a.cc", "storage/rocksdb/b.h", "storage/layout/b.h"),
             ("storage/directory/a.cc", "rocksdb/db.h", "storage/api/b.h"),
             ("storage/rocksdb/a.cc", "tests/sim/disk/b.h", "rocksdb/db.h"),
@@ -113,7 +113,7 @@ class RulesTest(unittest.TestCase):
             ("service/transport/peers/a.cc", "service/shard/b.h", "service/shard/api/b.h"),
             ("service/transport/peers/a.cc", "service/frontend/routing/b.h", "absl/b.h"),
             ("service/frontend/read/a.cc", "service/transport/peers/b.h", "absl/b.h"),
-            ("service/rpc/a.cc", "service/transport/peers/b.h", "service/base/b.h"),
+            ("service/rpc/a.cc", "service/transport/peers/b.h", "base/b.h"),
             ("service/server/a.cc", "tests/sim/b.h", "storage/rocksdb/b.h"),
             ("client/a.cc", "service/raft/b.h", "quorum/v1/log.grpc.pb.h"),
         ]:
@@ -128,7 +128,7 @@ class RulesTest(unittest.TestCase):
         self.check(
             "lock_free",
             "service/shard/a.cc",
-            ["#include <mutex>\n", "Mutex mutex_;", '#include "service/base/mutex.h"\n'],
+            ["#include <mutex>\n", "Mutex mutex_;", '#include "base/mutex.h"\n'],
             ["// A mutex.\n", "int x;"],
         )
         self.assertNotIn("lock_free", found("service/rpc/a.cc", "Mutex mutex_;"))
@@ -138,8 +138,8 @@ class RulesTest(unittest.TestCase):
         self.check("pure_core", "service/raft/a.cc", ["#include <thread>\n"], ["#include <map>\n"])
 
     def test_simulated_frontend(self):
-        bad = ["#include <grpcpp/channel.h>\n", '#include "service/base/system_clock.h"\n']
-        good = ["#include <grpcpp/support/status.h>\n", '#include "service/base/time.h"\n']
+        bad = ["#include <grpcpp/channel.h>\n", '#include "base/system_clock.h"\n']
+        good = ["#include <grpcpp/support/status.h>\n", '#include "base/time.h"\n']
         self.check("simulated_frontend", "service/frontend/write/a.cc", bad, good)
 
     def test_switch_default(self):
@@ -172,7 +172,7 @@ class RulesTest(unittest.TestCase):
             ("using_namespace", "using namespace std;", "namespace a = b::c;"),
         ]:
             innocent = [good, f"// {bad}\n", f'Log("{bad}");', f'R"x({bad})x"']
-            self.check(rule, "service/base/a.cc", [bad], innocent)
+            self.check(rule, "base/a.cc", [bad], innocent)
 
     def test_every_rule_is_tested_here(self):
         tested = {name[len("test_") :] for name in dir(self) if name.startswith("test_")}

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Tells Bazel the commit that --version prints (service/base/stamp). A build without git, such as
+# Tells Bazel the commit that --version prints (base/stamp). A build without git, such as
 # that of a release, may name the commit in $QUORUM_COMMIT.
 set -euo pipefail
 

@@ -3,7 +3,7 @@
 
 Whatever is released, installed or benchmarked must be fully optimised, and have no planted bug.
 Each object that is not leaves a text in its program, which survives stripping
-(service/base/plant.h, tools/bazel/precompiled/libraries.h).
+(base/plant.h, tools/bazel/precompiled/libraries.h).
 """
 
 import re

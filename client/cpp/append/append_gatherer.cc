@@ -11,8 +11,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/check.h"
 #include "client/cpp/calls/calls.h"
-#include "service/base/check.h"
 
 namespace quorum::client {
 namespace {

@@ -7,7 +7,7 @@
 #include <array>
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::client {
 namespace {

@@ -1,7 +1,7 @@
 #include "client/partitioner.h"
 
+#include "base/check.h"
 #include "quorum/v1/admin.pb.h"
-#include "service/base/check.h"
 
 namespace quorum::client {
 

@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "base/check.h"
 #include "client/cpp/append/producer_batch.h"
 #include "client/cpp/append/producer_budget.h"
 #include "client/cpp/append/producer_lane.h"
@@ -11,7 +12,6 @@
 #include "client/cpp/calls/option_checks.h"
 #include "client/cpp/calls/waiter.h"
 #include "client/quorum_client.h"
-#include "service/base/check.h"
 
 namespace quorum::client {
 namespace {

@@ -1,7 +1,7 @@
 #include "client/cpp/append/producer_budget.h"
 
+#include "base/check.h"
 #include "client/cpp/calls/deadline.h"
-#include "service/base/check.h"
 
 namespace quorum::client {
 

@@ -17,9 +17,9 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
+#include "base/check.h"
 #include "client/cpp/calls/calls.h"
 #include "client/get.h"
-#include "service/base/check.h"
 
 namespace quorum::client {
 namespace {

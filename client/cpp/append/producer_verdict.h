@@ -15,8 +15,8 @@
 #include <cstdint>
 #include <optional>
 
+#include "base/ids.h"
 #include "client/error.h"
-#include "service/base/ids.h"
 
 namespace quorum::client {
 

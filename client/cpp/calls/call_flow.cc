@@ -7,9 +7,9 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "base/check.h"
 #include "client/cpp/calls/deadline.h"
 #include "client/cpp/calls/leader_check.h"
-#include "service/base/check.h"
 
 namespace quorum::client {
 namespace {

@@ -10,6 +10,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/check.h"
 #include "client/cpp/calls/client_core.h"
 #include "client/cpp/calls/learn.h"
 #include "client/cpp/calls/unary_call.h"
@@ -17,7 +18,6 @@
 #include "quorum/v1/admin.pb.h"
 #include "quorum/v1/lead.pb.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/check.h"
 
 namespace quorum::client {
 

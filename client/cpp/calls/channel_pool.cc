@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/grpc_version/grpc_options.h"
 #include "client/cpp/calls/grpc_time.h"
 #include "client/cpp/calls/learn.h"
 #include "client/version.h"
-#include "service/base/grpc_version/grpc_options.h"
 
 namespace quorum::client {
 namespace {

@@ -45,6 +45,7 @@
 #include <string>
 #include <utility>
 
+#include "base/time.h"
 #include "client/cpp/calls/cluster_identity.h"
 #include "client/cpp/calls/event_loop.h"
 #include "client/cpp/calls/metadata_cache.h"
@@ -54,7 +55,6 @@
 #include "quorum/v1/admin.grpc.pb.h"
 #include "quorum/v1/lead.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

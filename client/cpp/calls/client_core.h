@@ -11,6 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/prng.h"
+#include "base/system_clock.h"
 #include "client/client_options.h"
 #include "client/cpp/calls/channel_pool.h"
 #include "client/cpp/calls/commit_slots.h"
@@ -19,8 +21,6 @@
 #include "client/cpp/calls/lock_lines.h"
 #include "client/cpp/calls/metadata_cache.h"
 #include "client/cpp/calls/option_checks.h"
-#include "service/base/prng.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client {
 

@@ -11,10 +11,10 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/grpc_version/channel_credentials.h"
+#include "base/system_clock.h"
+#include "base/text/shown.h"
 #include "client/cpp/calls/token_file.h"
-#include "service/base/grpc_version/channel_credentials.h"
-#include "service/base/system_clock.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client {
 namespace {

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::client {
 

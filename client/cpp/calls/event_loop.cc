@@ -6,8 +6,8 @@
 
 #include <algorithm>
 
+#include "base/check.h"
 #include "client/cpp/calls/grpc_time.h"
-#include "service/base/check.h"
 
 namespace quorum::client {
 namespace {

@@ -6,7 +6,7 @@
 
 #include <grpc/support/time.h>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::client {
 

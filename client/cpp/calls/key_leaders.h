@@ -16,10 +16,10 @@
 #include <optional>
 #include <string>
 
+#include "base/key_hash.h"
+#include "base/time.h"
 #include "client/error.h"
 #include "quorum/v1/admin.pb.h"
-#include "service/base/key_hash.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

@@ -11,10 +11,10 @@
 #include <functional>
 #include <optional>
 
+#include "base/time.h"
 #include "client/cpp/calls/channel_pool.h"
 #include "client/cpp/calls/event_loop.h"
 #include "client/partition_name.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

@@ -14,7 +14,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 
 namespace quorum::client {
 namespace {

@@ -13,9 +13,9 @@
 #include <string>
 #include <vector>
 
+#include "base/time.h"
 #include "client/cpp/calls/event_loop.h"
 #include "client/cpp/calls/metadata_cache.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

@@ -6,12 +6,12 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "base/text/shown.h"
 #include "client/client_options.h"
 #include "client/consume.h"
 #include "client/consumer.h"
 #include "client/lead.h"
 #include "client/producer.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client {
 namespace {

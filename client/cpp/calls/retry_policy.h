@@ -16,9 +16,9 @@
 
 #include <optional>
 
+#include "base/prng.h"
+#include "base/time.h"
 #include "client/error.h"
-#include "service/base/prng.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

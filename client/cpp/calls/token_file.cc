@@ -10,9 +10,9 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/text/byte_source.h"
-#include "service/base/text/line_reader.h"
-#include "service/base/text/shown.h"
+#include "base/text/byte_source.h"
+#include "base/text/line_reader.h"
+#include "base/text/shown.h"
 
 namespace quorum::client {
 namespace {

@@ -8,7 +8,7 @@
 #include <algorithm>
 #include <cstddef>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::client {
 

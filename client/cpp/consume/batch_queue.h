@@ -12,10 +12,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/ids.h"
 #include "client/cpp/consume/consumer_group.h"
 #include "client/error.h"
 #include "client/tail_event.h"
-#include "service/base/ids.h"
 
 namespace quorum::client {
 

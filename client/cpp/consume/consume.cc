@@ -14,6 +14,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
+#include "base/mutex.h"
 #include "client/admin.h"
 #include "client/cpp/calls/deadline.h"
 #include "client/cpp/calls/option_checks.h"
@@ -25,7 +26,6 @@
 #include "client/cpp/lead/member_waits.h"
 #include "client/cpp/lead/owned_shard.h"
 #include "client/quorum_client.h"
-#include "service/base/mutex.h"
 
 namespace quorum::client {
 namespace {

@@ -9,9 +9,9 @@
 #include <optional>
 #include <string>
 
+#include "base/ids.h"
 #include "client/admin.h"
 #include "client/error.h"
-#include "service/base/ids.h"
 
 namespace quorum::client {
 

@@ -8,8 +8,8 @@
 #include <cstdint>
 #include <string>
 
+#include "base/ids.h"
 #include "client/partition_name.h"
-#include "service/base/ids.h"
 
 namespace quorum::client {
 

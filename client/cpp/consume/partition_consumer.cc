@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/text/shown.h"
 #include "client/admin.h"
 #include "client/cpp/calls/retry_policy.h"
 #include "client/cpp/consume/batch_limit.h"
@@ -18,7 +19,6 @@
 #include "client/cpp/consume/group_advice.h"
 #include "client/cpp/lead/member_waits.h"
 #include "client/cpp/lead/shard_feed.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client {
 namespace {

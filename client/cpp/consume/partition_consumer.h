@@ -15,14 +15,14 @@
 #include <optional>
 #include <string>
 
+#include "base/ids.h"
+#include "base/time.h"
 #include "client/consume.h"
 #include "client/cpp/lead/owned_shard.h"
 #include "client/cpp/read/tail_mux.h"
 #include "client/error.h"
 #include "client/quorum_client.h"
 #include "client/tail_spec.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

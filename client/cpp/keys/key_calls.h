@@ -17,11 +17,11 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
 #include "client/client_options.h"
 #include "client/error.h"
 #include "quorum/v1/history.pb.h"
 #include "quorum/v1/key.pb.h"
-#include "service/base/mutex.h"
 
 namespace quorum::client {
 

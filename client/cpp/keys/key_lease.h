@@ -14,11 +14,11 @@
 #include <string>
 
 #include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
 #include "client/cpp/calls/event_loop.h"
 #include "client/cpp/keys/key_calls.h"
 #include "client/error.h"
 #include "client/kv.h"
-#include "service/base/mutex.h"
 
 namespace quorum::client {
 

@@ -4,8 +4,8 @@
 #include <deque>
 #include <utility>
 
+#include "base/mutex.h"
 #include "client/cpp/calls/duplex_flow.h"
-#include "service/base/mutex.h"
 
 namespace quorum::client {
 namespace {

@@ -7,11 +7,11 @@
 #include <memory>
 #include <optional>
 
+#include "base/time.h"
 #include "client/client_options.h"
 #include "client/cpp/keys/key_calls.h"
 #include "client/error.h"
 #include "quorum/v1/key.pb.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

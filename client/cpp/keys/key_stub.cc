@@ -11,12 +11,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "base/grpc_version/grpc_options.h"
 #include "client/cpp/calls/calls.h"
 #include "client/cpp/calls/deadline.h"
 #include "client/cpp/calls/grpc_time.h"
 #include "client/quorum_client.h"
 #include "client/version.h"
-#include "service/base/grpc_version/grpc_options.h"
 
 namespace quorum::client {
 namespace {

@@ -20,13 +20,13 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "base/mutex.h"
 #include "client/cpp/calls/client_core.h"
 #include "client/cpp/calls/deadline.h"
 #include "client/cpp/keys/key_lease.h"
 #include "client/cpp/keys/key_messages.h"
 #include "client/cpp/keys/lock_turn.h"
 #include "client/kv.h"
-#include "service/base/mutex.h"
 
 namespace quorum::client {
 namespace {

@@ -10,12 +10,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/check.h"
 #include "client/cpp/calls/client_core.h"
 #include "client/cpp/calls/deadline.h"
 #include "client/cpp/keys/key_messages.h"
 #include "client/cpp/keys/key_stream.h"
 #include "client/kv.h"
-#include "service/base/check.h"
 
 namespace quorum::client {
 

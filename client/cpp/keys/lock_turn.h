@@ -11,10 +11,10 @@
 #include <optional>
 #include <string>
 
+#include "base/prng.h"
 #include "client/cpp/calls/lock_lines.h"
 #include "client/kv.h"
 #include "quorum/v1/key.pb.h"
-#include "service/base/prng.h"
 
 namespace quorum::client {
 

@@ -2,13 +2,13 @@
 
 #include <utility>
 
+#include "base/check.h"
+#include "base/system_clock.h"
 #include "client/append_spec.h"
 #include "client/cpp/calls/deadline.h"
 #include "client/cpp/lead/member_core.h"
 #include "client/cpp/lead/member_waits.h"
 #include "client/quorum_client.h"
-#include "service/base/check.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client {
 namespace {

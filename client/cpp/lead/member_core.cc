@@ -13,10 +13,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/check.h"
+#include "base/text/shown.h"
 #include "client/cpp/calls/deadline.h"
 #include "client/cpp/calls/option_checks.h"
-#include "service/base/check.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client {
 namespace {

@@ -24,6 +24,7 @@
 #include <string>
 
 #include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
 #include "client/cpp/calls/client_core.h"
 #include "client/cpp/calls/duplex_flow.h"
 #include "client/cpp/lead/member_waits.h"
@@ -31,7 +32,6 @@
 #include "client/cpp/lead/shard_tables.h"
 #include "client/lead.h"
 #include "quorum/v1/lead.pb.h"
-#include "service/base/mutex.h"
 
 namespace quorum::client {
 

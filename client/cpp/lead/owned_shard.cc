@@ -7,11 +7,11 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "base/check.h"
 #include "client/cpp/calls/channel_pool.h"
 #include "client/cpp/calls/client_core.h"
 #include "client/cpp/calls/deadline.h"
 #include "client/cpp/keys/key_messages.h"
-#include "service/base/check.h"
 
 namespace quorum::client {
 namespace {

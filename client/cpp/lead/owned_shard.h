@@ -19,13 +19,13 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "client/cpp/keys/key_calls.h"
 #include "client/cpp/lead/member_waits.h"
 #include "client/cpp/read/table_fold.h"
 #include "client/lead.h"
 #include "client/producer.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

@@ -6,13 +6,13 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
+#include "base/check.h"
+#include "base/mutex.h"
 #include "client/cpp/calls/client_core.h"
 #include "client/cpp/calls/deadline.h"
 #include "client/cpp/calls/duplex_flow.h"
 #include "client/cpp/calls/waiter.h"
 #include "client/quorum_client.h"
-#include "service/base/check.h"
-#include "service/base/mutex.h"
 
 namespace quorum::client {
 

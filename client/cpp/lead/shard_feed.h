@@ -10,12 +10,12 @@
 #include <deque>
 #include <memory>
 
+#include "base/time.h"
 #include "client/cpp/calls/event_loop.h"
 #include "client/cpp/lead/owned_shard.h"
 #include "client/cpp/read/tail_mux.h"
 #include "client/tail_event.h"
 #include "client/tail_spec.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

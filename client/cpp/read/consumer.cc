@@ -1,5 +1,6 @@
 #include "client/consumer.h"
 
+#include "base/check.h"
 #include "client/cpp/calls/calls.h"
 #include "client/cpp/calls/option_checks.h"
 #include "client/cpp/calls/waiter.h"
@@ -7,7 +8,6 @@
 #include "client/cpp/read/tail_flow.h"
 #include "client/cpp/read/tail_mux.h"
 #include "client/quorum_client.h"
-#include "service/base/check.h"
 
 namespace quorum::client {
 namespace {

@@ -17,10 +17,10 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "client/consumer_event.h"
 #include "client/partition_name.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
 
 namespace quorum::client {
 

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/system_clock.h"
 #include "client/admin.h"
 #include "client/cpp/calls/deadline.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client {
 

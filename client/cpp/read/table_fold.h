@@ -14,11 +14,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/ids.h"
 #include "client/error.h"
 #include "client/partition_name.h"
 #include "client/tail_event.h"
 #include "client/tail_spec.h"
-#include "service/base/ids.h"
 
 namespace quorum::client {
 

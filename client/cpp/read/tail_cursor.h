@@ -31,11 +31,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/ids.h"
 #include "client/error.h"
 #include "client/tail_event.h"
 #include "client/tail_spec.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/ids.h"
 
 namespace quorum::client {
 

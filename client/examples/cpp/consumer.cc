@@ -14,9 +14,9 @@
 #include <iostream>
 #include <string>
 
+#include "base/overloaded.h"
 #include "client/bootstrap.h"
 #include "client/quorum_client.h"
-#include "service/base/overloaded.h"
 
 using quorum::Offset;
 using quorum::Overloaded;

@@ -15,6 +15,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "base/system_clock.h"
 #include "client/quorumctl/backup/backup_copy.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_series.h"
@@ -22,7 +23,6 @@
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/node_views.h"
 #include "client/quorumctl/cli/verb.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {

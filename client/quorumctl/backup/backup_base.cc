@@ -9,12 +9,12 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/digest.h"
+#include "base/log/record_image.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_series.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/read.h"
-#include "service/base/digest.h"
-#include "service/base/log/record_image.h"
 
 namespace quorum::client::quorumctl {
 

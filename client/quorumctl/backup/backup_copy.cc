@@ -14,6 +14,11 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "base/backup/manifest.h"
+#include "base/crc32c.h"
+#include "base/digest.h"
+#include "base/log/record_image.h"
+#include "base/system_clock.h"
 #include "client/quorumctl/backup/backup_base.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_stream.h"
@@ -22,11 +27,6 @@
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/node_views.h"
 #include "client/read.h"
-#include "service/base/backup/manifest.h"
-#include "service/base/crc32c.h"
-#include "service/base/digest.h"
-#include "service/base/log/record_image.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 

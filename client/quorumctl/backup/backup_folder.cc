@@ -14,10 +14,10 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "base/backup/manifest.h"
+#include "base/log/record_image.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/json.h"
-#include "service/base/backup/manifest.h"
-#include "service/base/log/record_image.h"
 
 namespace quorum::client::quorumctl {
 

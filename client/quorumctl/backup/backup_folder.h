@@ -19,13 +19,13 @@
 #include <string>
 #include <vector>
 
+#include "base/backup/manifest.h"
+#include "base/digest.h"
+#include "base/log/record_image.h"
 #include "client/error.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/session.h"
 #include "client/upload.h"
-#include "service/base/backup/manifest.h"
-#include "service/base/digest.h"
-#include "service/base/log/record_image.h"
 
 namespace quorum::client::quorumctl {
 

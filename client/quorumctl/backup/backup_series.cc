@@ -11,9 +11,9 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
 #include "absl/time/time.h"
+#include "base/cluster/founding_number.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/cli/waiting.h"
-#include "service/base/cluster/founding_number.h"
 
 namespace quorum::client::quorumctl {
 namespace {

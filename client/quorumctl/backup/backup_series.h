@@ -15,10 +15,10 @@
 #include <string>
 #include <vector>
 
+#include "base/backup/manifest.h"
 #include "client/error.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/session.h"
-#include "service/base/backup/manifest.h"
 
 namespace quorum::client::quorumctl {
 

@@ -15,13 +15,13 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/backup/tar_writer.h"
+#include "base/system_clock.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_series.h"
 #include "client/quorumctl/backup/backup_tar.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/suggestion.h"
-#include "service/base/backup/tar_writer.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {

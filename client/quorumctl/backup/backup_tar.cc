@@ -9,10 +9,10 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/backup/manifest.h"
-#include "service/base/backup/tar_writer.h"
-#include "service/base/check.h"
-#include "service/base/text/shown.h"
+#include "base/backup/manifest.h"
+#include "base/backup/tar_writer.h"
+#include "base/check.h"
+#include "base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

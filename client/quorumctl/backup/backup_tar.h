@@ -10,7 +10,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
-#include "service/base/text/byte_source.h"
+#include "base/text/byte_source.h"
 
 namespace quorum::client::quorumctl {
 

@@ -4,11 +4,11 @@
 
 #pragma once
 
+#include "base/system_clock.h"
 #include "client/cpp/admin/piece_size.h"
 #include "client/error.h"
 #include "client/quorumctl/cli/session.h"
 #include "client/read.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 

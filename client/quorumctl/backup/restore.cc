@@ -17,14 +17,14 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/backup/manifest.h"
+#include "base/mutex.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_stream.h"
 #include "client/quorumctl/cli/disk_space.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cli/waiting.h"
 #include "client/upload.h"
-#include "service/base/backup/manifest.h"
-#include "service/base/mutex.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -17,13 +17,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/key_hash.h"
+#include "base/topics/topic_config.h"
 #include "client/partitioner.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_stream.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/verb.h"
-#include "service/base/key_hash.h"
-#include "service/base/topics/topic_config.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "base/digest.h"
 #include "client/producer.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/paced_reader.h"
@@ -15,7 +16,6 @@
 #include "client/quorumctl/cli/verb.h"
 #include "client/read.h"
 #include "client/upload.h"
-#include "service/base/digest.h"
 
 namespace quorum::client::quorumctl {
 namespace {

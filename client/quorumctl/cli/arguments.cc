@@ -9,9 +9,9 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "base/text/quantities.h"
+#include "base/text/shown.h"
 #include "client/partition_name.h"
-#include "service/base/text/quantities.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 

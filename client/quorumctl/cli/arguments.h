@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 
 namespace quorum::client::quorumctl {
 

@@ -3,10 +3,10 @@
 #include <openssl/pem.h>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/net/socket.h"
-#include "service/base/system_clock.h"
-#include "service/base/tls/tls_files.h"
+#include "base/check.h"
+#include "base/net/socket.h"
+#include "base/system_clock.h"
+#include "base/tls/tls_files.h"
 
 namespace quorum::client::quorumctl {
 

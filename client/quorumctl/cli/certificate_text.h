@@ -9,11 +9,11 @@
 #include <string>
 #include <vector>
 
+#include "base/tls/certificate.h"
+#include "base/tls/names.h"
+#include "base/tls/openssl.h"
 #include "client/credentials.h"
 #include "client/quorumctl/cli/session.h"
-#include "service/base/tls/certificate.h"
-#include "service/base/tls/names.h"
-#include "service/base/tls/openssl.h"
 
 namespace quorum::client::quorumctl {
 

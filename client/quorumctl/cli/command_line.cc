@@ -7,14 +7,14 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "base/stamp/commit.h"
+#include "base/text/shown.h"
 #include "client/bootstrap.h"
 #include "client/quorumctl/cli/completion.h"
 #include "client/quorumctl/cli/contexts.h"
 #include "client/quorumctl/cli/line_scan.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/version.h"
-#include "service/base/stamp/commit.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -8,8 +8,8 @@
 
 #include <string>
 
+#include "base/text/quantities.h"
 #include "client/admin.h"
-#include "service/base/text/quantities.h"
 
 namespace quorum::client::quorumctl {
 

@@ -6,12 +6,12 @@
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/contexts.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

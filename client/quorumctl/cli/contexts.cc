@@ -12,12 +12,12 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "base/text/byte_source.h"
+#include "base/text/shown.h"
 #include "client/bootstrap.h"
 #include "client/quorumctl/cli/json_file.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/suggestion.h"
-#include "service/base/text/byte_source.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

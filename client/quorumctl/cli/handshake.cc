@@ -10,12 +10,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "base/tls/certificate.h"
+#include "base/tls/openssl.h"
 #include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/cli/roles.h"
 #include "client/quorumctl/cli/sockets.h"
 #include "client/quorumctl/cli/suggestion.h"
-#include "service/base/tls/certificate.h"
-#include "service/base/tls/openssl.h"
 
 namespace quorum::client::quorumctl {
 namespace {

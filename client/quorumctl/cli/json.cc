@@ -5,8 +5,8 @@
 #include <string>
 
 #include "absl/strings/escaping.h"
-#include "service/base/check.h"
-#include "service/base/text/shown.h"
+#include "base/check.h"
+#include "base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 

@@ -7,11 +7,11 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "base/json/json_check.h"
+#include "base/text/line_reader.h"
+#include "base/text/quantities.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/messages.h"
-#include "service/base/json/json_check.h"
-#include "service/base/text/line_reader.h"
-#include "service/base/text/quantities.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -11,7 +11,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "service/base/text/byte_source.h"
+#include "base/text/byte_source.h"
 
 namespace quorum::client::quorumctl {
 

@@ -2,8 +2,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/suggestion.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 

@@ -6,8 +6,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "service/base/check.h"
-#include "service/base/text/paths.h"
+#include "base/check.h"
+#include "base/text/paths.h"
 
 namespace quorum::client::quorumctl {
 namespace {

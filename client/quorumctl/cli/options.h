@@ -20,9 +20,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/ids.h"
 #include "client/partition_name.h"
 #include "client/quorumctl/cli/arguments.h"
-#include "service/base/ids.h"
 
 namespace quorum::client::quorumctl {
 

@@ -4,9 +4,9 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "base/access/entries.h"
+#include "base/access/role.h"
 #include "client/quorumctl/cli/suggestion.h"
-#include "service/access/entries.h"
-#include "service/access/role.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -6,10 +6,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/handshake.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/suggestion.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

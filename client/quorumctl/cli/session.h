@@ -18,6 +18,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/text/byte_source.h"
+#include "base/time.h"
 #include "client/admin.h"
 #include "client/client_options.h"
 #include "client/cpp/calls/retry_policy.h"
@@ -26,8 +28,6 @@
 #include "client/quorumctl/cli/exit_code.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/roles.h"
-#include "service/base/text/byte_source.h"
-#include "service/base/time.h"
 
 namespace quorum::client::quorumctl {
 

@@ -13,7 +13,7 @@
 #include <memory>
 
 #include "absl/strings/strip.h"
-#include "service/base/net/socket.h"
+#include "base/net/socket.h"
 
 namespace quorum::client::quorumctl {
 namespace {

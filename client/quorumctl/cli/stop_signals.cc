@@ -6,8 +6,8 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "service/base/check.h"
-#include "service/base/system_clock.h"
+#include "base/check.h"
+#include "base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {

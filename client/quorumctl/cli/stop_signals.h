@@ -11,7 +11,7 @@
 #include <array>
 #include <csignal>
 
-#include "service/base/text/byte_source.h"
+#include "base/text/byte_source.h"
 
 namespace quorum::client::quorumctl {
 

@@ -6,7 +6,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "service/base/text/shown.h"
+#include "base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

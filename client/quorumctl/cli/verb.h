@@ -23,11 +23,11 @@
 #include <string>
 #include <vector>
 
+#include "base/time.h"
 #include "client/quorumctl/cli/exit_code.h"
 #include "client/quorumctl/cli/options.h"
 #include "client/quorumctl/cli/roles.h"
 #include "client/quorumctl/cli/session.h"
-#include "service/base/time.h"
 
 namespace quorum::client::quorumctl {
 

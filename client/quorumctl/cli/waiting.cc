@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <chrono>
 
+#include "base/mutex.h"
 #include "client/cpp/calls/retry_policy.h"
 #include "client/quorumctl/cli/messages.h"
-#include "service/base/mutex.h"
 
 namespace quorum::client::quorumctl {
 namespace {

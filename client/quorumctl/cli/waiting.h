@@ -13,11 +13,11 @@
 #include <optional>
 #include <string>
 
+#include "base/system_clock.h"
+#include "base/time.h"
 #include "client/client_options.h"
 #include "client/error.h"
 #include "client/quorumctl/cli/session.h"
-#include "service/base/system_clock.h"
-#include "service/base/time.h"
 
 namespace quorum::client::quorumctl {
 

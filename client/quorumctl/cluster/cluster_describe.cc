@@ -3,11 +3,11 @@
 #include <string>
 
 #include "absl/strings/str_format.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

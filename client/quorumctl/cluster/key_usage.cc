@@ -8,11 +8,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/text/shown.h"
 #include "client/cpp/calls/calls.h"
 #include "client/cpp/calls/waiter.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/node_views.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

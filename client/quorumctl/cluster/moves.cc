@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/waiting.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

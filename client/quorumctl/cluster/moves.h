@@ -9,10 +9,10 @@
 #include <optional>
 #include <string>
 
+#include "base/time.h"
 #include "client/admin.h"
 #include "client/quorumctl/cli/exit_code.h"
 #include "client/quorumctl/cli/session.h"
-#include "service/base/time.h"
 
 namespace quorum::client::quorumctl {
 

@@ -14,12 +14,12 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
+#include "base/check.h"
 #include "client/cpp/calls/cluster_identity.h"
 #include "client/cpp/calls/grpc_time.h"
 #include "client/quorumctl/cli/node_views.h"
 #include "grpc/health/v1/health.grpc.pb.h"
 #include "quorum/v1/admin.grpc.pb.h"
-#include "service/base/check.h"
 
 namespace quorum::client::quorumctl {
 namespace {

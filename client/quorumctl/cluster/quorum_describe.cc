@@ -6,12 +6,12 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/strip.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cluster/moves.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -6,7 +6,7 @@
 #include <tuple>
 #include <utility>
 
-#include "service/base/cluster/majority.h"
+#include "base/cluster/majority.h"
 
 namespace quorum::client::quorumctl {
 namespace {

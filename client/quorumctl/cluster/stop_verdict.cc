@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "service/base/cluster/majority.h"
+#include "base/cluster/majority.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -13,6 +13,8 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "base/mutex.h"
+#include "base/system_clock.h"
 #include "client/cpp/read/tail_cursor.h"
 #include "client/quorumctl/cli/roles.h"
 #include "client/quorumctl/cli/suggestion.h"
@@ -27,8 +29,6 @@
 #include "client/quorumctl/diagnosis/findings.h"
 #include "client/quorumctl/diagnosis/survey.h"
 #include "client/read.h"
-#include "service/base/mutex.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {

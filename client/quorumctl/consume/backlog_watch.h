@@ -10,10 +10,10 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
+#include "base/ids.h"
+#include "base/mutex.h"
 #include "client/admin.h"
 #include "client/consume.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
 
 namespace quorum::client::quorumctl {
 

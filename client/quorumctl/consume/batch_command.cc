@@ -8,9 +8,9 @@
 #include <cerrno>
 #include <utility>
 
+#include "base/mutex.h"
+#include "base/system_clock.h"
 #include "client/quorumctl/lead/owned_command.h"
-#include "service/base/mutex.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -15,11 +15,11 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
+#include "base/time.h"
 #include "client/consume.h"
 #include "client/quorumctl/consume/line_writer.h"
 #include "client/quorumctl/lead/job.h"
 #include "client/quorumctl/lead/supervised_command.h"
-#include "service/base/time.h"
 
 namespace quorum::client::quorumctl {
 

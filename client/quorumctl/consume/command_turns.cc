@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::client::quorumctl {
 namespace {

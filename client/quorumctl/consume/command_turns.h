@@ -15,7 +15,7 @@
 #include <functional>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 
 namespace quorum::client::quorumctl {
 

@@ -16,6 +16,8 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "base/mutex.h"
+#include "base/text/byte_source.h"
 #include "client/consume.h"
 #include "client/cpp/consume/consumer_group.h"
 #include "client/quorumctl/cli/arguments.h"
@@ -33,8 +35,6 @@
 #include "client/quorumctl/lead/supervised_command.h"
 #include "client/quorumctl/records/log_printer.h"
 #include "client/quorumctl/records/reading.h"
-#include "service/base/mutex.h"
-#include "service/base/text/byte_source.h"
 
 namespace quorum::client::quorumctl {
 namespace {

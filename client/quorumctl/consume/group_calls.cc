@@ -6,7 +6,7 @@
 #include <chrono>
 #include <vector>
 
-#include "service/base/system_clock.h"
+#include "base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -8,9 +8,9 @@
 #include <cstddef>
 #include <functional>
 
+#include "base/time.h"
 #include "client/client_options.h"
 #include "client/quorum_client.h"
-#include "service/base/time.h"
 
 namespace quorum::client::quorumctl {
 

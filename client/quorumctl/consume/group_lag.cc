@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/system_clock.h"
+#include "base/text/shown.h"
 #include "client/cpp/read/tail_cursor.h"
 #include "client/get.h"
 #include "client/read.h"
-#include "service/base/system_clock.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -9,6 +9,8 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "base/system_clock.h"
+#include "base/text/quantities.h"
 #include "client/cpp/consume/consumer_group.h"
 #include "client/cpp/consume/group_advice.h"
 #include "client/quorumctl/cli/json.h"
@@ -18,8 +20,6 @@
 #include "client/quorumctl/consume/group_search.h"
 #include "client/quorumctl/consume/group_topics.h"
 #include "client/quorumctl/consume/lag_report.h"
-#include "service/base/system_clock.h"
-#include "service/base/text/quantities.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -13,7 +13,7 @@
 #include <optional>
 #include <string>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::client::quorumctl {
 

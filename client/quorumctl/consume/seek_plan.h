@@ -8,13 +8,13 @@
 #include <optional>
 #include <string>
 
+#include "base/ids.h"
 #include "client/admin.h"
 #include "client/cpp/consume/consumer_group.h"
 #include "client/error.h"
 #include "client/quorumctl/consume/group_calls.h"
 #include "client/quorumctl/consume/group_lag.h"
 #include "client/tail_spec.h"
-#include "service/base/ids.h"
 
 namespace quorum::client::quorumctl {
 

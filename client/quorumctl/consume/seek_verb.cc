@@ -9,6 +9,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/text/shown.h"
 #include "client/kv.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/suggestion.h"
@@ -20,7 +21,6 @@
 #include "client/quorumctl/consume/seek_plan.h"
 #include "client/quorumctl/keys/key_command.h"
 #include "client/quorumctl/records/reading.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -17,6 +17,13 @@
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "base/check.h"
+#include "base/mutex.h"
+#include "base/prng.h"
+#include "base/system_clock.h"
+#include "base/text/byte_source.h"
+#include "base/text/quantities.h"
+#include "base/topics/topic_name.h"
 #include "client/producer.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/stop_signals.h"
@@ -24,13 +31,6 @@
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/diagnosis/checks.h"
 #include "client/quorumctl/diagnosis/latencies.h"
-#include "service/base/check.h"
-#include "service/base/mutex.h"
-#include "service/base/prng.h"
-#include "service/base/system_clock.h"
-#include "service/base/text/byte_source.h"
-#include "service/base/text/quantities.h"
-#include "service/base/topics/topic_name.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -10,11 +10,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cluster/key_usage.h"
 #include "client/quorumctl/diagnosis/checks.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

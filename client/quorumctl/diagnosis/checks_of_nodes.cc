@@ -13,11 +13,11 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "base/tls/certificate.h"
+#include "base/tls/tls_files.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/diagnosis/checks.h"
-#include "service/base/tls/certificate.h"
-#include "service/base/tls/tls_files.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/system_clock.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/handshake.h"
 #include "client/quorumctl/cli/suggestion.h"
@@ -24,7 +25,6 @@
 #include "client/quorumctl/diagnosis/doctor_report.h"
 #include "client/quorumctl/diagnosis/findings.h"
 #include "client/quorumctl/diagnosis/survey.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -8,13 +8,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "base/stamp/commit.h"
+#include "base/text/shown.h"
+#include "base/tls/certificate.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/diagnosis/checks.h"
 #include "client/version.h"
-#include "service/base/stamp/commit.h"
-#include "service/base/text/shown.h"
-#include "service/base/tls/certificate.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <map>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::client::quorumctl {
 

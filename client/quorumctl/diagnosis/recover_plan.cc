@@ -1,4 +1,4 @@
-// `quorumctl recover plan` (service/base/recovery/recovery_plan.h).
+// `quorumctl recover plan` (base/recovery/recovery_plan.h).
 
 #include <algorithm>
 #include <cstddef>
@@ -12,19 +12,19 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "base/generation.h"
+#include "base/recovery/read_files.h"
+#include "base/recovery/recovery_files.h"
+#include "base/recovery/recovery_plan.h"
+#include "base/text/byte_source.h"
+#include "base/text/quantities.h"
+#include "base/text/shown.h"
+#include "base/tls/certificate.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/diagnosis/checks.h"
-#include "service/base/generation.h"
-#include "service/base/recovery/read_files.h"
-#include "service/base/recovery/recovery_files.h"
-#include "service/base/recovery/recovery_plan.h"
-#include "service/base/text/byte_source.h"
-#include "service/base/text/quantities.h"
-#include "service/base/text/shown.h"
-#include "service/base/tls/certificate.h"
 
 namespace quorum::client::quorumctl {
 namespace {

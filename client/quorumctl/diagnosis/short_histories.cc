@@ -7,9 +7,9 @@
 #include <string>
 #include <utility>
 
+#include "base/cleanup_policy.h"
+#include "base/topics/topic_config.h"
 #include "client/quorumctl/cli/leader_clock.h"
-#include "service/base/cleanup_policy.h"
-#include "service/base/topics/topic_config.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/algorithm/container.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/node_views.h"
@@ -20,7 +21,6 @@
 #include "client/quorumctl/cluster/status_rows.h"
 #include "client/quorumctl/diagnosis/checks.h"
 #include "client/quorumctl/diagnosis/survey.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

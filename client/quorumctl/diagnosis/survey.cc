@@ -9,12 +9,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/system_clock.h"
 #include "client/cpp/calls/calls.h"
 #include "client/cpp/calls/waiter.h"
 #include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/cli/node_views.h"
 #include "client/quorumctl/cli/waiting.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -17,6 +17,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/time.h"
+#include "base/tls/certificate.h"
 #include "client/admin.h"
 #include "client/client_options.h"
 #include "client/error.h"
@@ -24,8 +26,6 @@
 #include "client/quorumctl/cluster/key_usage.h"
 #include "client/quorumctl/cluster/status_rows.h"
 #include "client/quorumctl/diagnosis/short_histories.h"
-#include "service/base/time.h"
-#include "service/base/tls/certificate.h"
 
 namespace quorum::client::quorumctl {
 

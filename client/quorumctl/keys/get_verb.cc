@@ -6,6 +6,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/key_hash.h"
+#include "base/text/quantities.h"
+#include "base/text/shown.h"
 #include "client/get.h"
 #include "client/partitioner.h"
 #include "client/quorumctl/cli/file.h"
@@ -16,9 +19,6 @@
 #include "client/quorumctl/keys/log_times.h"
 #include "client/quorumctl/keys/past_keys.h"
 #include "client/quorumctl/records/reading.h"
-#include "service/base/key_hash.h"
-#include "service/base/text/quantities.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

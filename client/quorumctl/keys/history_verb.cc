@@ -8,12 +8,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "base/text/quantities.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/keys/key_command.h"
 #include "client/quorumctl/keys/log_times.h"
 #include "client/quorumctl/keys/past_keys.h"
 #include "client/quorumctl/records/reading.h"
-#include "service/base/text/quantities.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -10,6 +10,9 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "base/key_hash.h"
+#include "base/system_clock.h"
+#include "base/text/line_reader.h"
 #include "client/partitioner.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/verb.h"
@@ -17,9 +20,6 @@
 #include "client/quorumctl/keys/key_command.h"
 #include "client/quorumctl/records/append_json.h"
 #include "client/quorumctl/records/append_lines.h"
-#include "service/base/key_hash.h"
-#include "service/base/system_clock.h"
-#include "service/base/text/line_reader.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -9,6 +9,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/ids.h"
+#include "base/system_clock.h"
 #include "client/get.h"
 #include "client/kv.h"
 #include "client/quorumctl/cli/stop_signals.h"
@@ -16,8 +18,6 @@
 #include "client/quorumctl/keys/key_command.h"
 #include "client/quorumctl/lead/job.h"
 #include "client/quorumctl/lead/supervised_command.h"
-#include "service/base/ids.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -4,13 +4,13 @@
 #include <chrono>
 
 #include "absl/strings/str_cat.h"
+#include "base/text/quantities.h"
 #include "client/admin.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/leader_clock.h"
 #include "client/quorumctl/keys/key_command.h"
 #include "client/read.h"
 #include "client/system_clock.h"
-#include "service/base/text/quantities.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -8,10 +8,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "base/text/quantities.h"
 #include "client/quorumctl/keys/key_command.h"
 #include "client/quorumctl/keys/log_times.h"
 #include "client/system_clock.h"
-#include "service/base/text/quantities.h"
 
 namespace quorum::client::quorumctl {
 namespace {

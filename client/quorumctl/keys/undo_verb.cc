@@ -13,6 +13,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "base/text/quantities.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/keys/key_batches.h"
 #include "client/quorumctl/keys/key_command.h"
@@ -20,8 +22,6 @@
 #include "client/quorumctl/keys/past_keys.h"
 #include "client/quorumctl/keys/undo_period.h"
 #include "client/quorumctl/records/reading.h"
-#include "service/base/text/quantities.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -3,10 +3,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/text/shown.h"
 #include "client/cpp/keys/key_stream.h"
 #include "client/quorumctl/keys/folded_state.h"
 #include "client/quorumctl/keys/key_command.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

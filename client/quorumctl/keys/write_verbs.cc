@@ -9,10 +9,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/system_clock.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/keys/key_command.h"
 #include "client/quorumctl/keys/prefix_deletion.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {

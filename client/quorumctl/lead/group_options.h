@@ -10,8 +10,8 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/verb.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 

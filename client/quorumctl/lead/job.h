@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
+#include "base/time.h"
 #include "client/quorumctl/cli/options.h"
 #include "client/quorumctl/cli/session.h"
 #include "client/quorumctl/lead/supervised_command.h"
-#include "service/base/time.h"
 
 namespace quorum::client::quorumctl {
 

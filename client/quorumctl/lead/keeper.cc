@@ -21,9 +21,9 @@
 #include <optional>
 #include <utility>
 
+#include "base/system_clock.h"
 #include "client/quorumctl/cli/stop_signals.h"
 #include "client/quorumctl/lead/supervised_command.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -16,6 +16,9 @@
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "base/mutex.h"
+#include "base/system_clock.h"
+#include "base/text/byte_source.h"
 #include "client/lead.h"
 #include "client/quorumctl/cli/stop_signals.h"
 #include "client/quorumctl/cli/suggestion.h"
@@ -24,9 +27,6 @@
 #include "client/quorumctl/lead/owned_command.h"
 #include "client/quorumctl/lead/queued_warnings.h"
 #include "client/quorumctl/lead/supervised_command.h"
-#include "service/base/mutex.h"
-#include "service/base/system_clock.h"
-#include "service/base/text/byte_source.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -11,11 +11,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/system_clock.h"
+#include "base/time.h"
 #include "client/error.h"
 #include "client/lead.h"
 #include "client/quorumctl/lead/supervised_command.h"
-#include "service/base/system_clock.h"
-#include "service/base/time.h"
 
 namespace quorum::client::quorumctl {
 

@@ -9,14 +9,14 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/mutex.h"
+#include "base/text/shown.h"
 #include "client/owners_watch.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/waiting.h"
 #include "client/quorumctl/lead/group_options.h"
-#include "service/base/mutex.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
 #include "client/quorumctl/cli/session.h"
-#include "service/base/mutex.h"
 
 namespace quorum::client::quorumctl {
 

@@ -12,10 +12,10 @@
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "base/grpc_version/grpc_options.h"
+#include "base/system_clock.h"
 #include "client/quorumctl/lead/keeper.h"
 #include "client/quorumctl/lead/keeper_spawner.h"
-#include "service/base/grpc_version/grpc_options.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -7,6 +7,8 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "base/text/byte_source.h"
+#include "base/text/shown.h"
 #include "client/partitioner.h"
 #include "client/producer.h"
 #include "client/quorumctl/cli/stop_signals.h"
@@ -15,8 +17,6 @@
 #include "client/quorumctl/records/append_lines.h"
 #include "client/quorumctl/records/append_report.h"
 #include "client/quorumctl/records/reading.h"
-#include "service/base/text/byte_source.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

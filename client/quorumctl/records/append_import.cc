@@ -6,7 +6,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "service/base/text/line_reader.h"
+#include "base/text/line_reader.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -15,13 +15,13 @@
 #include <map>
 
 #include "absl/status/status.h"
+#include "base/system_clock.h"
+#include "base/text/byte_source.h"
 #include "client/append_spec.h"
 #include "client/producer.h"
 #include "client/quorumctl/cli/stop_signals.h"
 #include "client/quorumctl/records/append_lines.h"
 #include "client/quorumctl/records/append_report.h"
-#include "service/base/system_clock.h"
-#include "service/base/text/byte_source.h"
 
 namespace quorum::client::quorumctl {
 

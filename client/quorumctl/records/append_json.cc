@@ -13,10 +13,10 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "base/json/json_check.h"
+#include "base/text/base64_names.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/arguments.h"
-#include "service/base/json/json_check.h"
-#include "service/base/text/base64_names.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -13,8 +13,8 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "base/time.h"
 #include "quorum/v1/record.pb.h"
-#include "service/base/time.h"
 
 namespace quorum::client::quorumctl {
 

@@ -17,11 +17,11 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
+#include "base/key_hash.h"
+#include "base/text/line_reader.h"
 #include "client/partition_name.h"
 #include "client/quorumctl/records/append_json.h"
 #include "quorum/v1/record.pb.h"
-#include "service/base/key_hash.h"
-#include "service/base/text/line_reader.h"
 
 namespace quorum::client::quorumctl {
 

@@ -6,9 +6,9 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "base/overloaded.h"
 #include "client/get.h"
 #include "client/quorumctl/cli/suggestion.h"
-#include "service/base/overloaded.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -19,14 +19,14 @@
 #include <thread>
 
 #include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
+#include "base/text/byte_source.h"
 #include "client/append_outcome.h"
 #include "client/producer.h"
 #include "client/quorumctl/cli/exit_code.h"
 #include "client/quorumctl/cli/json.h"
 #include "client/quorumctl/cli/session.h"
 #include "client/quorumctl/records/append_lines.h"
-#include "service/base/mutex.h"
-#include "service/base/text/byte_source.h"
 
 namespace quorum::client::quorumctl {
 

@@ -14,7 +14,7 @@
 #include <iterator>
 #include <map>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::client::quorumctl {
 

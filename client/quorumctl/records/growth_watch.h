@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/system_clock.h"
 #include "client/quorumctl/cli/session.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 

@@ -10,8 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/time/time.h"
-#include "service/base/system_clock.h"
-#include "service/base/text/quantities.h"
+#include "base/system_clock.h"
+#include "base/text/quantities.h"
 
 namespace quorum::client::quorumctl {
 namespace {

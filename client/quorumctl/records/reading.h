@@ -9,9 +9,9 @@
 #include <string>
 #include <variant>
 
+#include "base/ids.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/tail_spec.h"
-#include "service/base/ids.h"
 
 namespace quorum::client::quorumctl {
 

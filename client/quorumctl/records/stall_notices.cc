@@ -1,7 +1,7 @@
 #include "client/quorumctl/records/stall_notices.h"
 
+#include "base/system_clock.h"
 #include "client/error.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 

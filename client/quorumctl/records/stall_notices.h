@@ -10,10 +10,10 @@
 #include <string>
 
 #include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "client/consumer.h"
 #include "client/quorumctl/cli/session.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
 
 namespace quorum::client::quorumctl {
 

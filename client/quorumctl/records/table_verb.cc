@@ -5,6 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "base/system_clock.h"
+#include "base/text/shown.h"
 #include "client/keyed_table.h"
 #include "client/partitioner.h"
 #include "client/quorumctl/cli/entries.h"
@@ -13,8 +15,6 @@
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/records/growth_watch.h"
 #include "client/quorumctl/records/stall_notices.h"
-#include "service/base/system_clock.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -13,6 +13,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "base/system_clock.h"
 #include "client/consumer.h"
 #include "client/quorumctl/cli/complete_since.h"
 #include "client/quorumctl/cli/entries.h"
@@ -24,7 +25,6 @@
 #include "client/quorumctl/records/reading.h"
 #include "client/quorumctl/records/stall_notices.h"
 #include "client/quorumctl/records/tail_range.h"
-#include "service/base/system_clock.h"
 
 namespace quorum::client::quorumctl {
 namespace {

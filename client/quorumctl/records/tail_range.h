@@ -11,11 +11,11 @@
 #include <cstdint>
 #include <optional>
 
+#include "base/ids.h"
 #include "client/error.h"
 #include "client/partition_name.h"
 #include "client/quorumctl/cli/session.h"
 #include "client/tail_event.h"
-#include "service/base/ids.h"
 
 namespace quorum::client::quorumctl {
 

@@ -7,8 +7,8 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
+#include "base/access/entries.h"
 #include "client/quorumctl/cli/node_views.h"
-#include "service/access/entries.h"
 
 namespace quorum::client::quorumctl {
 namespace {

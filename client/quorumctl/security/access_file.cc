@@ -8,11 +8,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "base/text/quantities.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/json_file.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/roles.h"
-#include "service/base/text/quantities.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/text/byte_source.h"
 #include "quorum/v1/admin.pb.h"
-#include "service/base/text/byte_source.h"
 
 namespace quorum::client::quorumctl {
 

@@ -4,12 +4,12 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/roles.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -11,10 +11,10 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "base/check.h"
+#include "base/tls/certificate.h"
+#include "base/tls/peer_names.h"
 #include "client/quorumctl/cli/certificate_text.h"
-#include "service/base/check.h"
-#include "service/base/tls/certificate.h"
-#include "service/base/tls/peer_names.h"
 
 namespace quorum::client::quorumctl {
 namespace {

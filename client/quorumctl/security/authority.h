@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "service/base/tls/openssl.h"
+#include "base/tls/openssl.h"
 
 namespace quorum::client::quorumctl {
 

@@ -6,16 +6,16 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "base/access/principal.h"
+#include "base/system_clock.h"
+#include "base/text/shown.h"
+#include "base/tls/certificate.h"
+#include "base/tls/tls_files.h"
 #include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/roles.h"
 #include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
-#include "service/access/principal.h"
-#include "service/base/system_clock.h"
-#include "service/base/text/shown.h"
-#include "service/base/tls/certificate.h"
-#include "service/base/tls/tls_files.h"
 
 namespace quorum::client::quorumctl {
 namespace {

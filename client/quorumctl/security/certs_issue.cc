@@ -12,15 +12,15 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "base/text/shown.h"
+#include "base/tls/certificate.h"
+#include "base/tls/tls_files.h"
 #include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/cli/file.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/security/authority.h"
 #include "client/quorumctl/security/holder_names.h"
-#include "service/base/text/shown.h"
-#include "service/base/tls/certificate.h"
-#include "service/base/tls/tls_files.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -9,12 +9,12 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "base/http/apiserver.h"
+#include "base/net/address.h"
+#include "base/tls/openssl.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/security/authority.h"
 #include "client/quorumctl/security/holder_names.h"
-#include "service/base/http/apiserver.h"
-#include "service/base/net/address.h"
-#include "service/base/tls/openssl.h"
 
 namespace quorum::client::quorumctl {
 namespace {

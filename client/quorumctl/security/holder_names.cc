@@ -9,10 +9,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "base/text/quantities.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/certificate_text.h"
 #include "client/quorumctl/cli/messages.h"
-#include "service/base/text/quantities.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -9,12 +9,12 @@
 
 #include "absl/strings/strip.h"
 #include "absl/time/time.h"
+#include "base/access/static_token.h"
+#include "base/check.h"
+#include "base/digest.h"
+#include "base/system_clock.h"
+#include "base/text/quantities.h"
 #include "client/quorumctl/security/access_changes.h"
-#include "service/access/static_token.h"
-#include "service/base/check.h"
-#include "service/base/digest.h"
-#include "service/base/system_clock.h"
-#include "service/base/text/quantities.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/key_hash.h"
 #include "client/partitioner.h"
 #include "client/quorumctl/cli/disk_space.h"
 #include "client/quorumctl/cli/entries.h"
@@ -13,7 +14,6 @@
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/topics/topic_settings.h"
 #include "client/read.h"
-#include "service/base/key_hash.h"
 
 namespace quorum::client::quorumctl {
 namespace {

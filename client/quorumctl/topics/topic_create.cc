@@ -1,10 +1,10 @@
 #include <cstdint>
 
 #include "absl/strings/str_format.h"
+#include "base/topics/topic_config.h"
 #include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/topics/topic_settings.h"
-#include "service/base/topics/topic_config.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -6,13 +6,13 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/complete_since.h"
 #include "client/quorumctl/cli/entries.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cluster/key_usage.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -8,10 +8,10 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "base/text/quantities.h"
 #include "client/quorumctl/cli/disk_space.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/suggestion.h"
-#include "service/base/text/quantities.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -4,13 +4,13 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "base/cleanup_policy.h"
+#include "base/text/shown.h"
+#include "base/topics/topic_config.h"
+#include "base/topics/topic_name.h"
 #include "client/quorumctl/cli/json_file.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/topics/topic_settings.h"
-#include "service/base/cleanup_policy.h"
-#include "service/base/text/shown.h"
-#include "service/base/topics/topic_config.h"
-#include "service/base/topics/topic_name.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "base/text/byte_source.h"
 #include "client/admin.h"
-#include "service/base/text/byte_source.h"
 
 namespace quorum::client::quorumctl {
 

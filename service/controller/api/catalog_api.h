@@ -16,14 +16,14 @@
 #include <variant>
 #include <vector>
 
-#include "service/access/current_table.h"
-#include "service/access/entries.h"
-#include "service/base/cleanup_policy.h"
-#include "service/base/cluster/process_start.h"
-#include "service/base/generation.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
-#include "service/base/topics/topic_config.h"
+#include "base/access/current_table.h"
+#include "base/access/entries.h"
+#include "base/cleanup_policy.h"
+#include "base/cluster/process_start.h"
+#include "base/generation.h"
+#include "base/ids.h"
+#include "base/time.h"
+#include "base/topics/topic_config.h"
 #include "service/controller/api/move_reason.h"
 #include "service/shard/api/client_calls.h"
 
@@ -151,9 +151,9 @@ class CatalogView {
   // again while the node loads an image of the catalog.
   virtual bool CaughtUp() const = 0;
 
-  // The committed format level of the cluster (service/base/format_level.h). It never falls.
+  // The committed format level of the cluster (base/format_level.h). It never falls.
   virtual uint32_t FormatLevel() const = 0;
-  // 0 if the cluster has none (service/base/cluster/founding_number.h), or this copy has not read
+  // 0 if the cluster has none (base/cluster/founding_number.h), or this copy has not read
   // it yet.
   virtual uint32_t FoundingNumber() const = 0;
 

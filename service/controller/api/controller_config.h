@@ -13,12 +13,12 @@
 #include <string>
 #include <vector>
 
-#include "service/access/entries.h"
-#include "service/base/cluster/known_starts.h"
-#include "service/base/format_level.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
-#include "service/base/topics/topic_config.h"
+#include "base/access/entries.h"
+#include "base/cluster/known_starts.h"
+#include "base/format_level.h"
+#include "base/ids.h"
+#include "base/time.h"
+#include "base/topics/topic_config.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/controller/api/controller_link.h"
 #include "service/shard/api/peer_transport.h"

@@ -11,8 +11,8 @@
 #include <optional>
 #include <string>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/controller/api/catalog_api.h"
 
 namespace quorum::controller {

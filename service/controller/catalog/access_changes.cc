@@ -16,11 +16,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
-#include "service/access/entries.h"
-#include "service/access/key_prefix.h"
-#include "service/access/principal.h"
-#include "service/access/role.h"
-#include "service/base/format_level.h"
+#include "base/access/entries.h"
+#include "base/access/key_prefix.h"
+#include "base/access/principal.h"
+#include "base/access/role.h"
+#include "base/format_level.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/judgement.h"
 

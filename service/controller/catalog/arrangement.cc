@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/controller/catalog/placement.h"
 #include "service/controller/catalog/plans.h"
 

@@ -19,8 +19,8 @@
 #include <string>
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
 #include "service/controller/api/controller_config.h"
 #include "service/controller/catalog/catalog.h"
 

@@ -9,8 +9,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "service/base/cluster/founding_number.h"
-#include "service/base/prng.h"
+#include "base/cluster/founding_number.h"
+#include "base/prng.h"
 #include "service/controller/catalog/judgement.h"
 
 namespace quorum::controller {

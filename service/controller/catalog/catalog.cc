@@ -8,7 +8,7 @@
 #include <string>
 #include <variant>
 
-#include "service/base/overloaded.h"
+#include "base/overloaded.h"
 
 namespace quorum::controller {
 namespace {

@@ -25,11 +25,11 @@
 #include <variant>
 #include <vector>
 
-#include "service/access/entries.h"
-#include "service/base/cleanup_policy.h"
-#include "service/base/cluster/process_start.h"
-#include "service/base/format_level.h"
-#include "service/base/ids.h"
+#include "base/access/entries.h"
+#include "base/cleanup_policy.h"
+#include "base/cluster/process_start.h"
+#include "base/format_level.h"
+#include "base/ids.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/controller/api/move_reason.h"
 
@@ -62,7 +62,7 @@ struct Retirement {
 };
 
 // A data directory that has registered or was given a node id, and which of its starts count
-// (service/base/cluster/process_start.h). The record is never deleted.
+// (base/cluster/process_start.h). The record is never deleted.
 struct Directory {
   DirectoryId id;
   NodeId node;
@@ -164,19 +164,19 @@ struct NextIds {
   int64_t producer = 0;
 };
 
-// The format level of the cluster (service/base/format_level.h).
+// The format level of the cluster (base/format_level.h).
 struct ClusterLevel {
   uint32_t level = 0;
 };
 
-// The founding number of the cluster (service/base/cluster/founding_number.h). It never changes.
+// The founding number of the cluster (base/cluster/founding_number.h). It never changes.
 struct FoundingMark {
   uint32_t number = 0;
 };
 
 // The first record after a recovery of `__metadata` from a copy that may have been old.
 struct CatalogRecovery {
-  // The quorum generation of `__metadata` (service/base/generation.h), at least 1.
+  // The quorum generation of `__metadata` (base/generation.h), at least 1.
   int64_t generation = 0;
   // The lost records may have created the topics in [unknown_begin, unknown_end).
   TopicId unknown_begin;

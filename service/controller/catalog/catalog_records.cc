@@ -13,13 +13,13 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "base/access/entries.h"
+#include "base/access/role.h"
+#include "base/cluster/founding_number.h"
+#include "base/cluster/key_message.h"
+#include "base/digest.h"
+#include "base/generation.h"
 #include "quorum/storage/v1/storage.pb.h"
-#include "service/access/entries.h"
-#include "service/access/role.h"
-#include "service/base/cluster/founding_number.h"
-#include "service/base/cluster/key_message.h"
-#include "service/base/digest.h"
-#include "service/base/generation.h"
 
 namespace quorum::controller {
 namespace {

@@ -8,8 +8,8 @@
 #include <optional>
 
 #include "absl/status/statusor.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/log/record_codec.h"
+#include "base/log/record_batch.h"
+#include "base/log/record_codec.h"
 #include "service/controller/catalog/catalog.h"
 
 namespace quorum::controller {

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/access/table.h"
+#include "base/access/table.h"
 
 namespace quorum::controller {
 namespace {

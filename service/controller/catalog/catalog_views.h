@@ -16,10 +16,10 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/access/current_table.h"
-#include "service/access/entries.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
+#include "base/access/current_table.h"
+#include "base/access/entries.h"
+#include "base/ids.h"
+#include "base/mutex.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/controller/catalog/catalog.h"
 

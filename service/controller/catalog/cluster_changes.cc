@@ -10,7 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "service/base/log/control_record.h"
+#include "base/log/control_record.h"
 #include "service/controller/catalog/judgement.h"
 #include "service/shard/api/peer_messages.h"
 

@@ -18,7 +18,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/controller/catalog/judgement.h"
 
 namespace quorum::controller {

@@ -17,9 +17,9 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/format_level.h"
-#include "service/base/log/record_codec.h"
+#include "base/cluster/voter_set.h"
+#include "base/format_level.h"
+#include "base/log/record_codec.h"
 #include "service/controller/api/controller_config.h"
 #include "service/controller/catalog/catalog.h"
 #include "service/controller/catalog/catalog_records.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/controller/catalog/judgement.h"
 #include "service/controller/catalog/plans.h"
 

@@ -7,8 +7,8 @@
 
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
 #include "service/controller/api/move_reason.h"
 #include "service/controller/catalog/catalog.h"
 

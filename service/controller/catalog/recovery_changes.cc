@@ -20,8 +20,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/cluster/founding_number.h"
-#include "service/base/generation.h"
+#include "base/cluster/founding_number.h"
+#include "base/generation.h"
 #include "service/controller/catalog/judgement.h"
 #include "service/controller/catalog/plans.h"
 

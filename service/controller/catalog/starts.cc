@@ -1,5 +1,5 @@
 // Decides which starts of data directories count for the whole cluster
-// (service/base/cluster/process_start.h).
+// (base/cluster/process_start.h).
 //
 // A directory that was copied, or restored from an older image, has forgotten votes and
 // acknowledgements. It must not take part again, but nothing in the directory shows the loss. So
@@ -11,7 +11,7 @@
 #include <optional>
 
 #include "absl/algorithm/container.h"
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/controller/catalog/judgement.h"
 
 namespace quorum::controller {

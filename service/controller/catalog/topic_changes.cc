@@ -11,11 +11,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/format_level.h"
-#include "service/base/generation.h"
-#include "service/base/plant.h"
-#include "service/base/topics/topic_config.h"
-#include "service/base/topics/topic_name.h"
+#include "base/format_level.h"
+#include "base/generation.h"
+#include "base/plant.h"
+#include "base/topics/topic_config.h"
+#include "base/topics/topic_name.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/judgement.h"
 #include "service/controller/catalog/placement.h"

@@ -5,8 +5,8 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/generation.h"
-#include "service/base/log/control_record.h"
+#include "base/generation.h"
+#include "base/log/control_record.h"
 
 namespace quorum::controller {
 namespace {

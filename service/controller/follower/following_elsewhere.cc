@@ -5,8 +5,8 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/little_endian.h"
-#include "service/base/log/snapshot_codec.h"
+#include "base/little_endian.h"
+#include "base/log/snapshot_codec.h"
 
 namespace quorum::controller {
 namespace {

@@ -23,7 +23,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/log/log_start.h"
+#include "base/log/log_start.h"
 #include "service/controller/follower/loop.h"
 
 namespace quorum::controller {

@@ -16,9 +16,9 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "service/base/digest.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/log/record_image.h"
+#include "base/digest.h"
+#include "base/log/record_codec.h"
+#include "base/log/record_image.h"
 #include "service/controller/api/controller_config.h"
 #include "service/controller/catalog/catalog.h"
 

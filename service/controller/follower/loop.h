@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/log/record_codec.h"
-#include "service/base/mailbox.h"
+#include "base/log/record_codec.h"
+#include "base/mailbox.h"
 #include "service/controller/api/controller_config.h"
 #include "service/controller/catalog/catalog_views.h"
 #include "service/shard/api/client_calls.h"

@@ -5,7 +5,7 @@
 #include <iterator>
 #include <variant>
 
-#include "service/base/log/record_codec.h"
+#include "base/log/record_codec.h"
 #include "service/controller/catalog/catalog_records.h"
 
 namespace quorum::controller {

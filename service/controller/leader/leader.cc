@@ -5,7 +5,7 @@
 #include <iterator>
 #include <variant>
 
-#include "service/base/overloaded.h"
+#include "base/overloaded.h"
 
 namespace quorum::controller {
 namespace {

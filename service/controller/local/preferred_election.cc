@@ -6,7 +6,7 @@
 #include <iterator>
 #include <utility>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/controller/catalog/plans.h"
 
 namespace quorum::controller {

@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/controller/catalog/plans.h"
 
 namespace quorum::controller {

@@ -15,7 +15,7 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/generation.h"
+#include "base/generation.h"
 #include "service/controller/local/replicas.h"
 
 namespace quorum::controller {

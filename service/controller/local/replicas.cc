@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
-#include "service/base/generation.h"
-#include "service/base/plant.h"
+#include "base/generation.h"
+#include "base/plant.h"
 #include "service/controller/catalog/plans.h"
 
 namespace quorum::controller {

@@ -29,7 +29,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/cluster/election_state.h"
+#include "base/cluster/election_state.h"
 #include "service/controller/local/registration.h"
 
 namespace quorum::controller {

@@ -5,7 +5,7 @@
 #include <iterator>
 #include <utility>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 
 namespace quorum::controller {
 namespace {

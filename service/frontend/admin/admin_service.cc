@@ -7,10 +7,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/access/principal.h"
+#include "base/access/table.h"
+#include "base/topics/topic_config.h"
 #include "quorum/v1/admin.pb.h"
-#include "service/access/principal.h"
-#include "service/access/table.h"
-#include "service/base/topics/topic_config.h"
 #include "service/frontend/admin/describe_quorum.h"
 #include "service/frontend/admin/handlers.h"
 #include "service/frontend/routing/await_catalog.h"

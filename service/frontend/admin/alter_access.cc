@@ -8,11 +8,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/access/entries.h"
+#include "base/access/principal.h"
+#include "base/access/role.h"
+#include "base/digest.h"
 #include "quorum/v1/admin.pb.h"
-#include "service/access/entries.h"
-#include "service/access/principal.h"
-#include "service/access/role.h"
-#include "service/base/digest.h"
 #include "service/frontend/admin/handlers.h"
 #include "service/frontend/routing/catalog_change.h"
 #include "service/rpc/dispatch/caller.h"

@@ -12,8 +12,8 @@
 #include <functional>
 #include <vector>
 
+#include "base/ids.h"
 #include "quorum/v1/admin.pb.h"
-#include "service/base/ids.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_parts.h"
 

@@ -8,8 +8,8 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
+#include "base/mutex.h"
 #include "quorum/v1/admin.pb.h"
-#include "service/base/mutex.h"
 #include "service/frontend/admin/handlers.h"
 #include "service/frontend/admin/partition_change.h"
 #include "service/rpc/call_error.h"

@@ -3,8 +3,8 @@
 #include <cstddef>
 #include <optional>
 
+#include "base/log/control_record.h"
 #include "quorum/v1/commit.pb.h"
-#include "service/base/log/control_record.h"
 #include "service/frontend/keys/write/txn_flow.h"
 #include "service/rpc/dispatch/caller.h"
 

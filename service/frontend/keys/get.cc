@@ -8,8 +8,8 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/key_hash.h"
+#include "base/check.h"
+#include "base/key_hash.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/keys/table/key_topic.h"
 #include "service/frontend/keys/table/table_read.h"

@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/plant.h"
+#include "base/text/quantities.h"
 #include "quorum/v1/history.pb.h"
-#include "service/base/plant.h"
-#include "service/base/text/quantities.h"
 #include "service/frontend/keys/image_seal.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/keys/table/key_tables.h"

@@ -1,6 +1,6 @@
 #include "service/frontend/keys/image_seal.h"
 
-#include "service/base/digest.h"
+#include "base/digest.h"
 #include "service/frontend/read/image_cursor.h"
 
 namespace quorum::transport {

@@ -9,8 +9,8 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "base/plant.h"
 #include "quorum/v1/turn.pb.h"
-#include "service/base/plant.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/keys/table/key_topic.h"
 #include "service/frontend/keys/write/turns.h"

@@ -8,10 +8,10 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
+#include "base/check.h"
+#include "base/log/control_record.h"
+#include "base/mutex.h"
 #include "quorum/v1/node.pb.h"
-#include "service/base/check.h"
-#include "service/base/log/control_record.h"
-#include "service/base/mutex.h"
 #include "service/frontend/routing/entry_forwarder.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/routed_call.h"

@@ -1,5 +1,5 @@
 // ExchangeBindings writes ownership grants in many partitions of a topic, and looks up which
-// producer is bound there (service/base/grant.h). A binding is a log record that gives a producer
+// producer is bound there (base/grant.h). A binding is a log record that gives a producer
 // name to a new producer and fences the previous one. A grant is the binding by which LeadService
 // assigns a partition to one member of a group of writers. Each partition is routed to its leader.
 // Those with the same leader travel in one call, which this node makes with its own identity, not
@@ -17,9 +17,9 @@
 #include <string>
 #include <vector>
 
-#include "service/base/grant.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/grant.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/client_service.h"
 #include "service/lead/effects.h"

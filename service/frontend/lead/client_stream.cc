@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/frontend/lead/lead_requests.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/lead/values.h"

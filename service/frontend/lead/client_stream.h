@@ -22,8 +22,8 @@
 #include <memory>
 #include <optional>
 
+#include "base/time.h"
 #include "quorum/v1/lead.pb.h"
-#include "service/base/time.h"
 #include "service/frontend/lead/lead_thread.h"
 #include "service/lead/events.h"
 #include "service/rpc/call_error.h"

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/plant.h"
+#include "base/check.h"
+#include "base/plant.h"
 #include "service/frontend/lead/bindings.h"
 #include "service/frontend/lead/lead_requests.h"
 #include "service/frontend/routing/topic_ids.h"

@@ -19,10 +19,10 @@
 #include <memory>
 #include <string>
 
+#include "base/ids.h"
+#include "base/lead_settings.h"
+#include "base/time.h"
 #include "quorum/v1/lead.pb.h"
-#include "service/base/ids.h"
-#include "service/base/lead_settings.h"
-#include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/lead/client_stream.h"
 #include "service/frontend/lead/lead_responses.h"

@@ -10,7 +10,7 @@
 #include <map>
 #include <memory>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/frontend/lead/lead_driver.h"
 #include "service/frontend/lead/lead_thread.h"
 #include "service/frontend/routing/client_parts.h"

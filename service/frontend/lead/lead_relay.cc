@@ -3,8 +3,8 @@
 #include <chrono>
 #include <utility>
 
+#include "base/plant.h"
 #include "quorum/v1/lead.pb.h"
-#include "service/base/plant.h"
 #include "service/rpc/messages.h"
 
 namespace quorum::transport {

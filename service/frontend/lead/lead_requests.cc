@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/log/control_record.h"
+#include "base/check.h"
+#include "base/log/control_record.h"
 #include "service/frontend/routing/partition_lookup.h"
 
 namespace quorum::transport {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/overloaded.h"
+#include "base/overloaded.h"
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
 

@@ -10,8 +10,8 @@
 #include <cstdint>
 #include <string>
 
+#include "base/ids.h"
 #include "quorum/v1/lead.pb.h"
-#include "service/base/ids.h"
 #include "service/lead/effects.h"
 #include "service/lead/owners.h"
 

@@ -7,11 +7,11 @@
 #include <string>
 #include <utility>
 
+#include "base/crc32c.h"
+#include "base/little_endian.h"
+#include "base/log/snapshot_codec.h"
+#include "base/wire.h"
 #include "quorum/v1/record.pb.h"
-#include "service/base/crc32c.h"
-#include "service/base/little_endian.h"
-#include "service/base/log/snapshot_codec.h"
-#include "service/base/wire.h"
 #include "service/rpc/wire_rope.h"
 
 namespace quorum::transport {

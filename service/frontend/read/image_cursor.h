@@ -16,10 +16,10 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "base/ids.h"
+#include "base/log/record_image.h"
+#include "base/log_point.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/ids.h"
-#include "service/base/log/record_image.h"
-#include "service/base/log_point.h"
 #include "service/frontend/read/message_budget.h"
 #include "service/shard/api/client_calls.h"
 

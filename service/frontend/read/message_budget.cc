@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "service/base/log/record_batch.h"
-#include "service/base/wire.h"
+#include "base/log/record_batch.h"
+#include "base/wire.h"
 
 namespace quorum::transport {
 

@@ -20,8 +20,8 @@
 #include <optional>
 
 #include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/mutex.h"
 #include "service/frontend/read/reader.h"
 #include "service/frontend/read/relay_links.h"
 #include "service/frontend/read/response_timer.h"

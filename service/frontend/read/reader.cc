@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/tail_codec.h"
 #include "service/frontend/read/text_records.h"

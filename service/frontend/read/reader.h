@@ -27,8 +27,8 @@
 #include <string>
 #include <variant>
 
+#include "base/time.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/time.h"
 #include "service/frontend/read/tail_plan.h"
 #include "service/frontend/read/tail_sink.h"
 #include "service/rpc/dispatch/memory_budget.h"

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/frontend/read/reading.h"
 #include "service/frontend/routing/topic_ids.h"
 #include "service/rpc/call_deadline.h"

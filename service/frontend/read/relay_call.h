@@ -18,8 +18,8 @@
 #include <optional>
 
 #include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/mutex.h"
 #include "service/frontend/read/response_timer.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/routed_call.h"

@@ -2,7 +2,7 @@
 
 #include <optional>
 
-#include "service/base/wire.h"
+#include "base/wire.h"
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/tail_codec.h"
 #include "service/rpc/call_deadline.h"

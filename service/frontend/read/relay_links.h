@@ -22,8 +22,8 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/string_view.h"
+#include "base/mutex.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/mutex.h"
 #include "service/frontend/read/response_timer.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/rpc/peer_calls.h"

@@ -16,8 +16,8 @@
 #include <memory>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "service/rpc/scheduler.h"
 
 namespace quorum::transport {

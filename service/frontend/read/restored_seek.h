@@ -18,9 +18,9 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/log/record_image.h"
-#include "service/base/mutex.h"
+#include "base/ids.h"
+#include "base/log/record_image.h"
+#include "base/mutex.h"
 #include "service/frontend/read/image_cursor.h"
 #include "service/rpc/call_error.h"
 

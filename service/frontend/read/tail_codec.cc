@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/rpc/messages.h"
 #include "service/rpc/wire_rope.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/frontend/routing/partition_lookup.h"
 
 namespace quorum::transport {

@@ -26,9 +26,9 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "service/frontend/read/reader.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/shard/api/client_calls.h"

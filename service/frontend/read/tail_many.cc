@@ -22,8 +22,8 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
+#include "base/mutex.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/mutex.h"
 #include "service/frontend/read/handlers.h"
 #include "service/frontend/read/partition_tail.h"
 #include "service/frontend/read/reading.h"

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <utility>
 
-#include "service/base/log/record_check.h"
+#include "base/log/record_check.h"
 #include "service/frontend/read/message_budget.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_deadline.h"

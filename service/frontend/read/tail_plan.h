@@ -19,10 +19,10 @@
 #include <string>
 #include <vector>
 
+#include "base/ids.h"
+#include "base/log/record_batch.h"
+#include "base/time.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/ids.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/time.h"
 #include "service/frontend/read/image_cursor.h"
 #include "service/frontend/read/restored_seek.h"
 #include "service/rpc/call_error.h"

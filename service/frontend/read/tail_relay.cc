@@ -3,7 +3,7 @@
 #include <chrono>
 #include <utility>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/tail_codec.h"
 #include "service/rpc/call_deadline.h"

@@ -29,8 +29,8 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/string_view.h"
+#include "base/mutex.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/mutex.h"
 #include "service/frontend/read/relay_call.h"
 #include "service/frontend/read/relay_links.h"
 #include "service/frontend/read/tail_sink.h"

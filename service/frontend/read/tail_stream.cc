@@ -5,7 +5,7 @@
 #include <memory>
 #include <utility>
 
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 #include "service/frontend/read/handlers.h"
 #include "service/rpc/server_call.h"
 

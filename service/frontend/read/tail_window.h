@@ -25,7 +25,7 @@
 #include <map>
 #include <vector>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::transport {
 

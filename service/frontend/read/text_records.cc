@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "service/base/text/shown.h"
+#include "base/text/shown.h"
 #include "service/rpc/messages.h"
 
 namespace quorum::transport {

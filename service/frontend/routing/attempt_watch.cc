@@ -5,9 +5,9 @@
 #include <map>
 #include <vector>
 
+#include "base/mutex.h"
+#include "base/plant.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/mutex.h"
-#include "service/base/plant.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/partition_lookup.h"

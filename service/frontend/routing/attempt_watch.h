@@ -16,7 +16,7 @@
 #include <memory>
 #include <utility>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/shard/api/replica_status.h"
 
 namespace quorum::transport {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 #include "service/frontend/routing/leader_watermark.h"
 
 namespace quorum::transport {

@@ -53,8 +53,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 
 namespace quorum::transport {
 

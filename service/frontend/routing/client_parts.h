@@ -10,7 +10,7 @@
 #include <cstddef>
 #include <memory>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/routing/attempt_watch.h"
 #include "service/frontend/routing/fair_workers.h"

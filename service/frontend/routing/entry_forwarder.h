@@ -32,9 +32,9 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/forward_call.h"
 #include "service/rpc/call_error.h"

@@ -14,8 +14,8 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
+#include "base/ids.h"
+#include "base/mutex.h"
 #include "service/rpc/scheduler.h"
 
 namespace quorum::transport {

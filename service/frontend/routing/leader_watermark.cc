@@ -9,8 +9,8 @@
 #include <variant>
 #include <vector>
 
+#include "base/plant.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/plant.h"
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/routed_call.h"
 

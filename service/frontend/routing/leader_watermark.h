@@ -11,7 +11,7 @@
 #include <functional>
 #include <string>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_parts.h"
 

@@ -5,9 +5,9 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/key_hash.h"
-#include "service/base/plant.h"
-#include "service/base/text/shown.h"
+#include "base/key_hash.h"
+#include "base/plant.h"
+#include "base/text/shown.h"
 #include "service/frontend/routing/topic_ids.h"
 #include "service/rpc/call_error.h"
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "service/base/cleanup_policy.h"
+#include "base/cleanup_policy.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/rpc/call_error.h"

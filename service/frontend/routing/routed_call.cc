@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/frontend/routing/await_catalog.h"
 #include "service/frontend/routing/partition_lookup.h"
 

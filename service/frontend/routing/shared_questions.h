@@ -10,8 +10,8 @@
 #include <memory>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
+#include "base/ids.h"
+#include "base/mutex.h"
 
 namespace quorum::transport {
 

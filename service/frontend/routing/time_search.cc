@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 
 namespace quorum::transport {
 

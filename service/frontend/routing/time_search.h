@@ -11,7 +11,7 @@
 #include <functional>
 #include <optional>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/shard_api.h"
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/frontend/routing/partition_lookup.h"
 
 namespace quorum::transport {

@@ -23,7 +23,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/frontend/routing/await_catalog.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_parts.h"

@@ -9,7 +9,7 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/routed_call.h"
 #include "service/frontend/write/append_result.h"

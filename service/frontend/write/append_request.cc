@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/log/record_codec.h"
+#include "base/log/record_codec.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/topic_ids.h"
 

@@ -11,8 +11,8 @@
 #include <string>
 #include <variant>
 
+#include "base/log/record_batch.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/log/record_batch.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/topic_ids.h"

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/log/control_record.h"
+#include "base/log/control_record.h"
 #include "service/frontend/routing/catalog_change.h"
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/partition_lookup.h"

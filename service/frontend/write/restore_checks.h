@@ -18,11 +18,11 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/string_view.h"
-#include "service/base/digest.h"
-#include "service/base/ids.h"
-#include "service/base/log/record_image.h"
-#include "service/base/log_point.h"
-#include "service/base/mutex.h"
+#include "base/digest.h"
+#include "base/ids.h"
+#include "base/log/record_image.h"
+#include "base/log_point.h"
+#include "base/mutex.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_error.h"
 

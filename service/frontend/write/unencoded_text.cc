@@ -6,8 +6,8 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/text/base64_names.h"
-#include "service/base/text/shown.h"
+#include "base/text/base64_names.h"
+#include "base/text/shown.h"
 
 namespace quorum::transport {
 namespace {

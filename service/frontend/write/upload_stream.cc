@@ -10,8 +10,8 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/digest.h"
-#include "service/base/mutex.h"
+#include "base/digest.h"
+#include "base/mutex.h"
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/write/upload_piece.h"

@@ -3,8 +3,8 @@
 #include <cstdint>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/text/shown.h"
-#include "service/base/wire.h"
+#include "base/text/shown.h"
+#include "base/wire.h"
 #include "service/rpc/dispatch/wire_reader.h"
 
 namespace quorum::transport {

@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "base/log/record_codec.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/log/record_codec.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/dispatch/request_reader.h"

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/check.h"
-#include "service/base/mutex.h"
+#include "base/check.h"
+#include "base/mutex.h"
 #include "service/rpc/wire_limits.h"
 
 namespace quorum::transport {

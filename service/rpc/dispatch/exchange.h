@@ -29,7 +29,7 @@
 #include <optional>
 
 #include "absl/strings/string_view.h"
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/dispatch/memory_budget.h"
 #include "service/rpc/dispatch/request_reader.h"

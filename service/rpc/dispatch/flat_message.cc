@@ -9,7 +9,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/rpc/dispatch/request_parser.h"
 #include "service/rpc/messages.h"
 

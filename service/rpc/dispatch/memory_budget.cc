@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::transport {
 namespace {

@@ -5,7 +5,7 @@
 #include <set>
 
 #include "absl/strings/match.h"
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::transport {
 namespace {

@@ -19,7 +19,7 @@ enum class Right {
   kAnyGrant,
   // Any role on the topic, or `observe`.
   kDescribe,
-  // The roles of the same names (service/access/role.h).
+  // The roles of the same names (base/access/role.h).
   kRead,
   kWrite,
   kFence,

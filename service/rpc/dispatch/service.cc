@@ -1,7 +1,7 @@
 #include "service/rpc/dispatch/service.h"
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::transport {
 

@@ -7,8 +7,8 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/text/byte_source.h"
-#include "service/base/text/shown.h"
+#include "base/text/byte_source.h"
+#include "base/text/shown.h"
 #include "service/server/cli/flag_file.h"
 #include "service/server/cli/flag_values.h"
 #include "service/server/cli/formatted_directory.h"

@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/fatal_error.h"
+#include "base/fatal_error.h"
 #include "service/server/cli/flags.h"
 
 namespace quorum::server {

@@ -9,8 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
-#include "service/base/text/line_reader.h"
-#include "service/base/text/shown.h"
+#include "base/text/line_reader.h"
+#include "base/text/shown.h"
 
 namespace quorum::server {
 namespace {

@@ -19,7 +19,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "service/base/text/byte_source.h"
+#include "base/text/byte_source.h"
 
 namespace quorum::server {
 

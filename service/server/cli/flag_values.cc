@@ -13,10 +13,10 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
-#include "service/base/net/address.h"
-#include "service/base/text/paths.h"
-#include "service/base/text/quantities.h"
-#include "service/base/text/shown.h"
+#include "base/net/address.h"
+#include "base/text/paths.h"
+#include "base/text/quantities.h"
+#include "base/text/shown.h"
 #include "service/server/process/exit.h"
 
 namespace quorum::server {

@@ -18,8 +18,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/fatal_error.h"
-#include "service/base/time.h"
+#include "base/fatal_error.h"
+#include "base/time.h"
 #include "service/server/cli/flag_file.h"
 
 namespace quorum::server {

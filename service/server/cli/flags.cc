@@ -6,8 +6,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "service/base/http/apiserver.h"
-#include "service/base/tls/peer_names.h"
+#include "base/http/apiserver.h"
+#include "base/tls/peer_names.h"
 #include "service/server/cli/initial_voters.h"
 
 namespace quorum::server {

@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/http/apiserver.h"
-#include "service/base/net/address.h"
+#include "base/cluster/voter_set.h"
+#include "base/http/apiserver.h"
+#include "base/net/address.h"
 #include "service/rpc/security_config.h"
 #include "service/server/cli/flag_values.h"
 #include "service/server/node/server_config.h"

@@ -5,8 +5,8 @@
 
 #include <memory>
 
-#include "service/base/check.h"
-#include "service/base/fatal_error.h"
+#include "base/check.h"
+#include "base/fatal_error.h"
 #include "service/server/process/limits.h"
 #include "storage/directory/read_only_store.h"
 #include "storage/rocksdb/rocks_engine.h"

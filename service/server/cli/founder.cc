@@ -18,8 +18,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/system_clock.h"
+#include "base/check.h"
+#include "base/system_clock.h"
 #include "service/server/cli/formatted_directory.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/founding/peer_probe.h"

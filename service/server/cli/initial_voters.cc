@@ -9,8 +9,8 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "service/base/net/address.h"
-#include "service/base/text/shown.h"
+#include "base/net/address.h"
+#include "base/text/shown.h"
 
 namespace quorum::server {
 namespace {

@@ -10,7 +10,7 @@
 #include <optional>
 #include <string>
 
-#include "service/base/cluster/voter_set.h"
+#include "base/cluster/voter_set.h"
 
 namespace quorum::server {
 

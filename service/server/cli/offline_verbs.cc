@@ -7,9 +7,9 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/fatal_error.h"
-#include "service/base/text/shown.h"
+#include "base/check.h"
+#include "base/fatal_error.h"
+#include "base/text/shown.h"
 #include "service/server/cli/formatted_directory.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/node/security_file.h"

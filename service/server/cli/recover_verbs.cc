@@ -1,4 +1,4 @@
-// `quorumd recover inspect` and `apply` (service/base/recovery/recovery_plan.h), and `unfence`
+// `quorumd recover inspect` and `apply` (base/recovery/recovery_plan.h), and `unfence`
 // (docs/adr/0010-which-start-counts.md).
 
 #include <unistd.h>
@@ -15,12 +15,12 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "service/base/check.h"
-#include "service/base/recovery/read_files.h"
-#include "service/base/recovery/recovery_files.h"
-#include "service/base/system_clock.h"
-#include "service/base/text/byte_source.h"
-#include "service/base/text/shown.h"
+#include "base/check.h"
+#include "base/recovery/read_files.h"
+#include "base/recovery/recovery_files.h"
+#include "base/system_clock.h"
+#include "base/text/byte_source.h"
+#include "base/text/shown.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/process/entropy.h"
 #include "service/server/process/exit.h"

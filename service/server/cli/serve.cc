@@ -13,8 +13,8 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/net/address.h"
+#include "base/check.h"
+#include "base/net/address.h"
 #include "service/server/cli/temporary_directory.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/node/server.h"

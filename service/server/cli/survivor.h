@@ -12,9 +12,9 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
-#include "service/base/backup/manifest.h"
-#include "service/base/fatal_error.h"
-#include "service/base/ids.h"
+#include "base/backup/manifest.h"
+#include "base/fatal_error.h"
+#include "base/ids.h"
 #include "service/server/node/server_config.h"
 #include "storage/api/recovery.h"
 #include "storage/directory/image_folder.h"

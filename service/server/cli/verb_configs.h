@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "service/base/fatal_error.h"
+#include "base/fatal_error.h"
 #include "service/server/cli/flags.h"
 #include "service/server/cli/verbs.h"
 #include "service/server/node/server_config.h"

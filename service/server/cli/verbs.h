@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "service/base/fatal_error.h"
-#include "service/base/net/address.h"
+#include "base/fatal_error.h"
+#include "base/net/address.h"
 #include "service/server/founding/marker.h"
 #include "service/server/node/server_config.h"
 

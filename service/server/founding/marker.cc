@@ -4,8 +4,8 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/http/apiserver.h"
-#include "service/base/text/shown.h"
+#include "base/http/apiserver.h"
+#include "base/text/shown.h"
 
 namespace quorum::server {
 namespace {

@@ -9,8 +9,8 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "service/base/ids.h"
-#include "service/base/net/address.h"
+#include "base/ids.h"
+#include "base/net/address.h"
 #include "service/server/founding/rule.h"
 
 namespace quorum::server {

@@ -12,9 +12,9 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
-#include "service/base/http/http_client.h"
-#include "service/base/net/socket.h"
-#include "service/base/text/shown.h"
+#include "base/http/http_client.h"
+#include "base/net/socket.h"
+#include "base/text/shown.h"
 
 namespace quorum::server {
 namespace {

@@ -7,7 +7,7 @@
 
 #include <string>
 
-#include "service/base/net/address.h"
+#include "base/net/address.h"
 #include "service/server/founding/rule.h"
 
 namespace quorum::server {

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 
 namespace quorum::server {
 

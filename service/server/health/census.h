@@ -19,8 +19,8 @@
 #include <set>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/replica.h"
 #include "service/server/health/history_report.h"
 #include "service/server/health/node_observer.h"

@@ -28,7 +28,7 @@
 #include <optional>
 #include <string>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/disk_room.h"
 #include "storage/directory/data_directory.h"

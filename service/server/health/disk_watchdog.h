@@ -16,7 +16,7 @@
 #include <functional>
 #include <optional>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "storage/api/sync_watchdog.h"
 
 namespace quorum::server {

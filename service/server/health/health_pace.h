@@ -11,7 +11,7 @@
 
 #include <chrono>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::server {
 

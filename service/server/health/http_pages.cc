@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/net/address.h"
-#include "service/base/net/socket.h"
+#include "base/net/address.h"
+#include "base/net/socket.h"
 #include "service/server/process/exit.h"
 
 namespace quorum::server {

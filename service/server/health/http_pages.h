@@ -14,7 +14,7 @@
 #include <string>
 #include <utility>
 
-#include "service/base/fatal_error.h"
+#include "base/fatal_error.h"
 
 struct MHD_Daemon;
 

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "base/ids.h"
 #include "quorum/v1/admin.pb.h"
-#include "service/base/ids.h"
 #include "service/rpc/key_stats.h"
 #include "service/rpc/leader_hints.h"
 

@@ -15,9 +15,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/format_level.h"
-#include "service/base/meters/histogram.h"
-#include "service/base/text/shown.h"
+#include "base/format_level.h"
+#include "base/meters/histogram.h"
+#include "base/text/shown.h"
 #include "service/server/health/key_report.h"
 #include "service/server/process/version.h"
 

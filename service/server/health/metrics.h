@@ -14,10 +14,10 @@
 #include <string>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/throttle_cause.h"
-#include "service/base/time.h"
-#include "service/base/tls/certificate.h"
+#include "base/ids.h"
+#include "base/throttle_cause.h"
+#include "base/time.h"
+#include "base/tls/certificate.h"
 #include "service/rpc/key_stats.h"
 #include "service/rpc/lead_stats.h"
 #include "service/server/health/history_report.h"

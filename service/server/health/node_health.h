@@ -49,8 +49,8 @@
 #include <string>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/soundness.h"
 #include "service/server/health/partition_facts.h"
 #include "service/server/health/stop_notice.h"

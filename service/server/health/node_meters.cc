@@ -6,7 +6,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/container/flat_hash_map.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 
 namespace quorum::server {
 namespace {

@@ -20,9 +20,9 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/meters/histogram.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/meters/histogram.h"
+#include "base/time.h"
 #include "service/shard/state/shard_meter.h"
 
 namespace quorum::server {

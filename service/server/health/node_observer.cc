@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::server {
 

@@ -21,9 +21,9 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
-#include "service/base/ids.h"
-#include "service/base/log_limit.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log_limit.h"
+#include "base/time.h"
 #include "service/raft/trace.h"
 #include "service/raft/voter_plan.h"
 #include "service/rpc/leader_hints.h"

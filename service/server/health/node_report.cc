@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "service/base/text/shown.h"
+#include "base/text/shown.h"
 #include "service/server/process/version.h"
 #include "service/transport/peers/envelope_codec.h"
 

@@ -12,9 +12,9 @@
 #include <deque>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/meters/histogram.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/meters/histogram.h"
+#include "base/mutex.h"
+#include "base/time.h"
 
 namespace quorum::server {
 

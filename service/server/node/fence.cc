@@ -3,8 +3,8 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/fatal_error.h"
+#include "base/check.h"
+#include "base/fatal_error.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/server/process/exit.h"
 #include "storage/directory/acked_floor.h"

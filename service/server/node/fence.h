@@ -1,5 +1,5 @@
 // How the server reacts if this start of its data directory does not count
-// (service/base/cluster/known_starts.h).
+// (base/cluster/known_starts.h).
 //
 // Thread: EndOfFenced any; a FencedNotice belongs to one.
 
@@ -7,8 +7,8 @@
 
 #include <string>
 
-#include "service/base/cluster/known_starts.h"
-#include "service/base/time.h"
+#include "base/cluster/known_starts.h"
+#include "base/time.h"
 
 namespace quorum::server {
 

@@ -16,7 +16,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::server {
 

@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/server/health/partition_facts.h"
 #include "service/server/node/shard_pool.h"
 #include "service/shard/api/shard_api.h"

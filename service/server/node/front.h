@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "service/base/fatal_error.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/fatal_error.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/admin/admin_service.h"
 #include "service/frontend/keys/commit_service.h"

@@ -16,8 +16,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/server/health/census.h"
 #include "service/server/health/health_pace.h"

@@ -7,10 +7,10 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "service/access/jwt.h"
-#include "service/access/key_set.h"
-#include "service/base/check.h"
-#include "service/base/http/apiserver.h"
+#include "base/access/jwt.h"
+#include "base/access/key_set.h"
+#include "base/check.h"
+#include "base/http/apiserver.h"
 
 namespace quorum::server {
 namespace {

@@ -18,8 +18,8 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/status/statusor.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "service/server/node/server_config.h"
 #include "service/server/process/loop_thread.h"
 #include "service/transport/authorizer/authorizer_state.h"

@@ -12,8 +12,8 @@
 #include <functional>
 #include <memory>
 
+#include "base/time.h"
 #include "quorum/v1/admin.pb.h"
-#include "service/base/time.h"
 #include "service/rpc/address_book.h"
 #include "service/transport/runtime/outstanding_calls.h"
 

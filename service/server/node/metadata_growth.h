@@ -6,7 +6,7 @@
 
 #include <vector>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/rpc/founding.h"
 

@@ -10,9 +10,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/check.h"
+#include "base/format_level.h"
 #include "quorum/v1/observer.grpc.pb.h"
-#include "service/base/check.h"
-#include "service/base/format_level.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/server/process/exit.h"
 #include "service/transport/peers/controller_codec.h"

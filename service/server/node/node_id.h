@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "service/base/fatal_error.h"
-#include "service/base/time.h"
+#include "base/fatal_error.h"
+#include "base/time.h"
 #include "storage/api/recovery.h"
 
 namespace quorum::server {

@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "service/base/net/address.h"
+#include "base/net/address.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/server/node/security_file.h"
 #include "service/server/process/version.h"

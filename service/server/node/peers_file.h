@@ -20,7 +20,7 @@
 #include <string>
 #include <utility>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/rpc/address_book.h"
 #include "service/rpc/founding.h"
 

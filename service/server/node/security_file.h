@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "service/access/entries.h"
-#include "service/base/fatal_error.h"
+#include "base/access/entries.h"
+#include "base/fatal_error.h"
 
 namespace quorum::server {
 

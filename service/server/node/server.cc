@@ -26,9 +26,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "service/base/check.h"
-#include "service/base/system_clock.h"
-#include "service/base/text/shown.h"
+#include "base/check.h"
+#include "base/system_clock.h"
+#include "base/text/shown.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/controller/node_controller.h"
 #include "service/rpc/address_book.h"

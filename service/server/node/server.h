@@ -16,7 +16,7 @@
 #include <memory>
 #include <optional>
 
-#include "service/base/fatal_error.h"
+#include "base/fatal_error.h"
 #include "service/server/node/server_config.h"
 
 namespace quorum::server {

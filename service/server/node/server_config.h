@@ -13,9 +13,9 @@
 #include <string>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/net/address.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/net/address.h"
+#include "base/time.h"
 #include "service/controller/api/controller_config.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/rpc/security_config.h"

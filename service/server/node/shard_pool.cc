@@ -9,8 +9,8 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/prng.h"
+#include "base/check.h"
+#include "base/prng.h"
 #include "service/server/process/loop_thread.h"
 #include "service/shard/shard.h"
 

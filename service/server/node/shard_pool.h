@@ -20,9 +20,9 @@
 #include <set>
 #include <vector>
 
-#include "service/base/cluster/known_starts.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/cluster/known_starts.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/rpc/leader_hints.h"
 #include "service/server/health/census.h"
 #include "service/server/health/node_meters.h"

@@ -9,8 +9,8 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/log/record_codec.h"
-#include "service/base/log/record_image.h"
+#include "base/log/record_codec.h"
+#include "base/log/record_image.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "service/server/process/loop_thread.h"
 

@@ -10,8 +10,8 @@
 #include <map>
 #include <string>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "storage/api/image_store.h"
 #include "storage/api/log_reader.h"
 #include "storage/api/recovery.h"

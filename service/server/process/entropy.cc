@@ -2,7 +2,7 @@
 
 #include <unistd.h>
 
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::server {
 uint64_t DrawSeed() {

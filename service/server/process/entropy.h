@@ -7,7 +7,7 @@
 
 #include <cstdint>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 
 namespace quorum::server {
 

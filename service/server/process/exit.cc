@@ -15,9 +15,9 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/system_clock.h"
-#include "service/base/text/shown.h"
+#include "base/check.h"
+#include "base/system_clock.h"
+#include "base/text/shown.h"
 #include "service/server/process/log_format.h"
 #include "service/server/process/log_output.h"
 #include "service/server/process/loop_thread.h"

@@ -7,7 +7,7 @@
 //   4  the storage is damaged, or could not be read or written
 //   5  an internal assertion failed
 //
-// service/base/fatal_error.h defines codes 2 to 4, and storage/layout/store_error.h the tokens of
+// base/fatal_error.h defines codes 2 to 4, and storage/layout/store_error.h the tokens of
 // the store. This file adds the others.
 //
 // Thread: any.
@@ -16,8 +16,8 @@
 
 #include <string>
 
-#include "service/base/fatal_error.h"
-#include "service/base/time.h"
+#include "base/fatal_error.h"
+#include "base/time.h"
 #include "storage/layout/store_error.h"
 
 namespace quorum::server {

@@ -14,7 +14,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/string_view.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 
 namespace quorum::server {
 

@@ -8,10 +8,10 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/net/address.h"
-#include "service/base/net/socket.h"
-#include "service/base/system_clock.h"
+#include "base/check.h"
+#include "base/net/address.h"
+#include "base/net/socket.h"
+#include "base/system_clock.h"
 #include "service/server/process/exit.h"
 #include "service/server/process/signals.h"
 #include "service/server/process/wait_notice.h"

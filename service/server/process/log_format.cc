@@ -7,7 +7,7 @@
 
 #include "absl/strings/strip.h"
 #include "absl/time/time.h"
-#include "service/base/text/shown.h"
+#include "base/text/shown.h"
 
 namespace quorum::server {
 namespace {

@@ -27,7 +27,7 @@
 #include <string>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 #include "storage/directory/worker_thread.h"
 
 namespace quorum::server {

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
-#include "service/base/turns/borrower.h"
+#include "base/mutex.h"
+#include "base/turns/borrower.h"
 
 namespace quorum::server {
 namespace {

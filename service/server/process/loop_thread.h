@@ -2,7 +2,7 @@
 // one is due, or until somebody wakes it.
 //
 // WakeInline lends a short round to the thread that brings the work
-// (service/base/turns/borrower.h). Only the holder of the *turn* runs a round, so the rounds need
+// (base/turns/borrower.h). Only the holder of the *turn* runs a round, so the rounds need
 // no lock of their own.
 //
 // The loop's thread runs every round in which a timer is due, and all rounds for a while after a
@@ -18,8 +18,8 @@
 #include <string>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "storage/directory/worker_thread.h"
 
 namespace quorum::server {

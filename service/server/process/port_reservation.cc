@@ -5,9 +5,9 @@
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/net/address.h"
-#include "service/base/net/socket.h"
+#include "base/check.h"
+#include "base/net/address.h"
+#include "base/net/socket.h"
 #include "service/server/process/exit.h"
 
 namespace quorum::server {

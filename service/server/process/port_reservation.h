@@ -11,7 +11,7 @@
 #include <optional>
 #include <string>
 
-#include "service/base/fatal_error.h"
+#include "base/fatal_error.h"
 
 namespace quorum::server {
 

@@ -7,7 +7,7 @@
 
 #include <csignal>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/server/process/exit.h"
 
 namespace quorum::server {

@@ -5,7 +5,7 @@
 
 #pragma once
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::server {
 

@@ -17,10 +17,10 @@
 #include <string>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/fatal_error.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/fatal_error.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "service/raft/trace.h"
 
 namespace quorum::server {

@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::server {
 

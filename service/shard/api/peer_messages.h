@@ -14,13 +14,13 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/cluster/known_address.h"
-#include "service/base/cluster/process_start.h"
-#include "service/base/digest.h"
-#include "service/base/ids.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/log_point.h"
-#include "service/base/time.h"
+#include "base/cluster/known_address.h"
+#include "base/cluster/process_start.h"
+#include "base/digest.h"
+#include "base/ids.h"
+#include "base/log/record_batch.h"
+#include "base/log_point.h"
+#include "base/time.h"
 #include "service/raft/messages.h"
 #include "service/shard/api/disk_room.h"
 #include "service/shard/shared/peer_windows.h"
@@ -40,7 +40,7 @@ struct PeerIdentity {
   // Set only for the sender or the responder: the nonce of its start, the number of its newest
   // synced write, and its earlier starts. The earlier starts are left out within a fetch session,
   // because both ends have exchanged them when it was opened
-  // (service/base/cluster/process_start.h).
+  // (base/cluster/process_start.h).
   uint64_t nonce = 0;
   uint64_t write = 0;
   std::vector<PastStart> past = {};
@@ -158,7 +158,7 @@ struct FetchBatch {
   bool accepts_compressed = false;
 };
 
-// Asks for a piece of a snapshot (service/base/log/snapshot_codec.h), or of an image alone. Any
+// Asks for a piece of a snapshot (base/log/snapshot_codec.h), or of an image alone. Any
 // replica that holds the bytes answers, because they are equal everywhere.
 struct SnapshotEntry {
   PartitionId partition;

@@ -10,8 +10,8 @@
 #include <optional>
 #include <utility>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/event.h"
 #include "service/shard/api/peer_messages.h"
 

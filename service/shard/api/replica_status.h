@@ -7,9 +7,9 @@
 #include <optional>
 #include <tuple>
 
-#include "service/base/ids.h"
-#include "service/base/log_point.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log_point.h"
+#include "base/time.h"
 #include "service/raft/errors.h"
 #include "service/raft/replica.h"
 

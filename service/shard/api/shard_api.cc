@@ -1,6 +1,6 @@
 #include "service/shard/api/shard_api.h"
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/shard/api/client_calls.h"
 
 namespace quorum::shard {

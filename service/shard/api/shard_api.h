@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <functional>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/peer_messages.h"
 

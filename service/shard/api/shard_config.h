@@ -11,10 +11,10 @@
 #include <optional>
 #include <string>
 
-#include "service/base/cluster/known_starts.h"
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
-#include "service/base/time.h"
+#include "base/cluster/known_starts.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
+#include "base/time.h"
 #include "service/raft/config.h"
 #include "service/raft/trace.h"
 #include "service/shard/api/disk_room.h"

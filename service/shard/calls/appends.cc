@@ -5,10 +5,10 @@
 #include <iterator>
 #include <utility>
 
-#include "service/base/check.h"
-#include "service/base/generation.h"
-#include "service/base/log/control_record.h"
-#include "service/base/plant.h"
+#include "base/check.h"
+#include "base/generation.h"
+#include "base/log/control_record.h"
+#include "base/plant.h"
 #include "service/shard/state/caller.h"
 
 namespace quorum::shard {

@@ -24,8 +24,8 @@
 #include <string>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/event.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/calls/commit_pace.h"

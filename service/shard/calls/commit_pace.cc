@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 
 namespace quorum::shard {
 namespace {

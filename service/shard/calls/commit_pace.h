@@ -22,8 +22,8 @@
 #include <cstddef>
 #include <map>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/event.h"
 
 namespace quorum::shard {

@@ -1,4 +1,4 @@
-// The bindings of Lead (service/base/grant.h). A grant is an append with a condition on the name. A
+// The bindings of Lead (base/grant.h). A grant is an append with a condition on the name. A
 // lookup of who is bound is answered like the refusal of an append: when the records that the
 // answer rests on are committed, and a ReadIndex round has confirmed the leadership.
 
@@ -8,11 +8,11 @@
 #include <string>
 #include <utility>
 
-#include "service/base/generation.h"
-#include "service/base/grant.h"
-#include "service/base/log/control_record.h"
-#include "service/base/plant.h"
-#include "service/base/prng.h"
+#include "base/generation.h"
+#include "base/grant.h"
+#include "base/log/control_record.h"
+#include "base/plant.h"
+#include "base/prng.h"
 #include "service/shard/calls/appends.h"
 
 namespace quorum::shard {

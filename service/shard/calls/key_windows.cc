@@ -4,9 +4,9 @@
 #include <chrono>
 
 #include "absl/strings/string_view.h"
-#include "service/base/key_hash.h"
-#include "service/base/log/record_check.h"
-#include "service/base/plant.h"
+#include "base/key_hash.h"
+#include "base/log/record_check.h"
+#include "base/plant.h"
 
 namespace quorum::shard {
 namespace {

@@ -19,9 +19,9 @@
 #include <string>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log/record_batch.h"
+#include "base/time.h"
 
 namespace quorum::shard {
 

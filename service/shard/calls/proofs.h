@@ -14,7 +14,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/peers/read_rounds.h"
 #include "service/shard/peers/session_tables.h"

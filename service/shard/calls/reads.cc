@@ -8,7 +8,7 @@
 #include <variant>
 
 #include "absl/status/status.h"
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/shard/state/caller.h"
 #include "service/shard/state/reader_positions.h"
 #include "service/shard/state/steps.h"

@@ -20,8 +20,8 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/peers/disk_rooms.h"
 #include "service/shard/peers/session_tables.h"

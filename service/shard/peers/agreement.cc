@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/raft/watermark.h"
 
 namespace quorum::shard {

@@ -13,9 +13,9 @@
 #include <optional>
 #include <string>
 
-#include "service/base/ids.h"
-#include "service/base/log_point.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log_point.h"
+#include "base/time.h"
 #include "service/shard/peers/session_tables.h"
 #include "service/shard/state/hosted_replica.h"
 #include "service/shard/state/shard_context.h"

@@ -12,7 +12,7 @@
 
 #include <optional>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/disk_room.h"
 #include "service/shard/peers/session_tables.h"

@@ -23,8 +23,8 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/effect.h"
 #include "service/raft/event.h"
 #include "service/shard/api/peer_messages.h"

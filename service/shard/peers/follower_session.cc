@@ -6,9 +6,9 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/check.h"
-#include "service/base/log/record_check.h"
-#include "service/base/plant.h"
+#include "base/check.h"
+#include "base/log/record_check.h"
+#include "base/plant.h"
 #include "service/shard/peers/send_credit.h"
 
 namespace quorum::shard {

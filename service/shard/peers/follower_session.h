@@ -35,8 +35,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/event.h"
 #include "service/shard/api/peer_messages.h"
 

@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/check.h"
-#include "service/base/plant.h"
+#include "base/check.h"
+#include "base/plant.h"
 
 namespace quorum::shard {
 namespace {

@@ -52,9 +52,9 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log/record_batch.h"
+#include "base/time.h"
 #include "service/raft/effect.h"
 #include "service/raft/event.h"
 #include "service/shard/api/peer_messages.h"

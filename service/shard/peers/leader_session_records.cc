@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/shard/peers/leader_session.h"
 
 namespace quorum::shard {

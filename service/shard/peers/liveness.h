@@ -8,8 +8,8 @@
 
 #pragma once
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/config.h"
 #include "service/shard/peers/follower_session.h"
 #include "service/shard/peers/leader_session.h"

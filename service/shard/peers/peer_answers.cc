@@ -2,7 +2,7 @@
 
 #include <optional>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/shard/state/incarnations.h"
 
 namespace quorum::shard {

@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/raft/event.h"
 #include "service/raft/messages.h"
 #include "service/shard/api/peer_messages.h"

@@ -9,8 +9,8 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/overloaded.h"
-#include "service/base/plant.h"
+#include "base/overloaded.h"
+#include "base/plant.h"
 #include "service/raft/on_fetch.h"
 #include "service/shard/peers/liveness.h"
 #include "service/shard/peers/peer_responses.h"

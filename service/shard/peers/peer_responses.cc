@@ -5,8 +5,8 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/log/control_record.h"
-#include "service/base/overloaded.h"
+#include "base/log/control_record.h"
+#include "base/overloaded.h"
 
 namespace quorum::shard {
 namespace {

@@ -1,6 +1,6 @@
 #include "service/shard/peers/read_rounds.h"
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 
 namespace quorum::shard {
 namespace {

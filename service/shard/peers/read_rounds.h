@@ -19,7 +19,7 @@
 #include <map>
 #include <optional>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/shard/peers/session_tables.h"
 #include "service/shard/state/hosted_replica.h"
 

@@ -24,8 +24,8 @@
 #include <optional>
 #include <set>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/event.h"
 #include "service/shard/peers/session_tables.h"
 #include "service/shard/state/deadline_set.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 
 namespace quorum::shard {
 

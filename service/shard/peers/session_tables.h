@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/event.h"
 #include "service/raft/replica.h"
 #include "service/shard/peers/follower_session.h"

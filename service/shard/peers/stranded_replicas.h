@@ -7,7 +7,7 @@
 
 #pragma once
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/shard/state/hosted_replica.h"
 #include "service/shard/state/shard_context.h"
 #include "service/shard/state/steps.h"

@@ -7,8 +7,8 @@
 
 #include <set>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/shard/peers/replica_timers.h"
 #include "service/shard/state/steps.h"
 

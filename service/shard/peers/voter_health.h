@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/raft/soundness.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/peers/disk_rooms.h"

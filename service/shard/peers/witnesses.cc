@@ -5,8 +5,8 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/cluster/known_starts.h"
-#include "service/base/plant.h"
+#include "base/cluster/known_starts.h"
+#include "base/plant.h"
 #include "service/shard/state/incarnations.h"
 
 namespace quorum::shard {

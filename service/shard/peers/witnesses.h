@@ -26,8 +26,8 @@
 #include <map>
 #include <optional>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/shard/api/peer_transport.h"
 #include "service/shard/state/hosted_replica.h"
 #include "service/shard/state/round_writer.h"

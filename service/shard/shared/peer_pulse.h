@@ -18,9 +18,9 @@
 #include <map>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/time.h"
 
 namespace quorum {
 

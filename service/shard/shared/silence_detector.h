@@ -20,9 +20,9 @@
 #include <optional>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/time.h"
 
 namespace quorum {
 

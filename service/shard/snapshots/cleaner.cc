@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/format_level.h"
-#include "service/base/plant.h"
+#include "base/format_level.h"
+#include "base/plant.h"
 
 namespace quorum::shard {
 

@@ -15,8 +15,8 @@
 #include <set>
 #include <string>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/shard/peers/agreement.h"
 #include "service/shard/peers/disk_rooms.h"
 #include "service/shard/peers/session_tables.h"

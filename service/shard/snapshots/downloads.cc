@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/little_endian.h"
-#include "service/base/log/snapshot_codec.h"
-#include "service/base/plant.h"
+#include "base/little_endian.h"
+#include "base/log/snapshot_codec.h"
+#include "base/plant.h"
 #include "service/shard/state/incarnations.h"
 
 namespace quorum::shard {

@@ -21,10 +21,10 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/digest.h"
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
-#include "service/base/time.h"
+#include "base/digest.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
+#include "base/time.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/peer_transport.h"
 #include "service/shard/snapshots/image_shelf.h"

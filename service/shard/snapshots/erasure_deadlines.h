@@ -13,8 +13,8 @@
 #include <map>
 #include <optional>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/shard/state/agenda.h"
 #include "service/shard/state/hosted_replica.h"
 #include "service/shard/state/shard_context.h"

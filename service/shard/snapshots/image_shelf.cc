@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/check.h"
-#include "service/base/generation.h"
+#include "base/check.h"
+#include "base/generation.h"
 #include "service/shard/snapshots/lag_budget.h"
 
 namespace quorum::shard {

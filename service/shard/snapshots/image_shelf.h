@@ -17,9 +17,9 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "service/base/ids.h"
-#include "service/base/log_point.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log_point.h"
+#include "base/time.h"
 #include "service/shard/state/agenda.h"
 #include "service/shard/state/hosted_replica.h"
 #include "service/shard/state/shard_context.h"

@@ -10,8 +10,8 @@
 #include <chrono>
 #include <optional>
 
-#include "service/base/cleanup_policy.h"
-#include "service/base/time.h"
+#include "base/cleanup_policy.h"
+#include "base/time.h"
 #include "service/shard/api/shard_config.h"
 
 namespace quorum::shard {

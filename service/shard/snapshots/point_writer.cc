@@ -5,7 +5,7 @@
 #include <optional>
 #include <variant>
 
-#include "service/base/log/control_record.h"
+#include "base/log/control_record.h"
 #include "service/shard/peers/agreement.h"
 
 namespace quorum::shard {

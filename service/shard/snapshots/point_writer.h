@@ -9,7 +9,7 @@
 
 #include <optional>
 
-#include "service/base/log_point.h"
+#include "base/log_point.h"
 #include "service/shard/peers/session_tables.h"
 #include "service/shard/state/hosted_replica.h"
 #include "service/shard/state/shard_context.h"

@@ -12,8 +12,8 @@
 #include <functional>
 #include <map>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/state/agenda.h"
 #include "service/shard/state/hosted_replica.h"

@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <optional>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/shard/snapshots/lag_budget.h"
 
 namespace quorum::shard {

@@ -9,8 +9,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
 #include "service/shard/peers/agreement.h"
 #include "service/shard/peers/session_tables.h"
 #include "service/shard/state/agenda.h"

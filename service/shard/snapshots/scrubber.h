@@ -13,10 +13,10 @@
 #include <deque>
 #include <optional>
 
-#include "service/base/ids.h"
-#include "service/base/log_point.h"
-#include "service/base/prng.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log_point.h"
+#include "base/prng.h"
+#include "base/time.h"
 #include "service/shard/snapshots/image_shelf.h"
 #include "service/shard/state/hosted_replica.h"
 #include "service/shard/state/shard_context.h"

@@ -8,8 +8,8 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/log/snapshot_codec.h"
-#include "service/base/plant.h"
+#include "base/log/snapshot_codec.h"
+#include "base/plant.h"
 #include "service/shard/state/incarnations.h"
 
 namespace quorum::shard {

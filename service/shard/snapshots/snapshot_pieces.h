@@ -14,8 +14,8 @@
 #include <memory>
 #include <string>
 
-#include "service/base/digest.h"
-#include "service/base/log/log_start.h"
+#include "base/digest.h"
+#include "base/log/log_start.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/shard_api.h"

@@ -19,8 +19,8 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/snapshots/image_shelf.h"
 #include "service/shard/snapshots/point_writer.h"

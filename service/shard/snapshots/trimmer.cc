@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/raft/claims.h"
 #include "service/shard/snapshots/lag_budget.h"
 

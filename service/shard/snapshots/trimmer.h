@@ -16,8 +16,8 @@
 #include <cstdint>
 #include <map>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/shard/peers/disk_rooms.h"
 #include "service/shard/peers/session_tables.h"
 #include "service/shard/snapshots/image_shelf.h"

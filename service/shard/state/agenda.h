@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/shard/state/deadline_set.h"
 #include "service/shard/state/shard_context.h"
 

@@ -8,7 +8,7 @@
 
 #include <variant>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/shard/api/peer_messages.h"
 
 namespace quorum::shard {

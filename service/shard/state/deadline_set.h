@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "absl/container/btree_set.h"
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::shard {
 

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/raft/leader_epochs.h"
 
 namespace quorum::shard {

@@ -8,9 +8,9 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
-#include "service/base/log/producer.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
+#include "base/log/producer.h"
 #include "service/shard/api/shard_config.h"
 #include "service/shard/state/log_points.h"
 #include "service/shard/state/producer_states.h"

@@ -7,7 +7,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 
 namespace quorum::shard {
 namespace {

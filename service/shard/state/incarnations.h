@@ -12,7 +12,7 @@
 
 #include <optional>
 
-#include "service/base/cluster/known_starts.h"
+#include "base/cluster/known_starts.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/state/shard_context.h"
 

@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::shard {
 

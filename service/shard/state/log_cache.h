@@ -22,8 +22,8 @@
 
 #include "absl/container/btree_set.h"
 #include "absl/container/node_hash_map.h"
-#include "service/base/ids.h"
-#include "service/base/log/record_batch.h"
+#include "base/ids.h"
+#include "base/log/record_batch.h"
 
 namespace quorum::shard {
 

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "service/base/check.h"
-#include "service/base/log/control_record.h"
-#include "service/base/plant.h"
+#include "base/check.h"
+#include "base/log/control_record.h"
+#include "base/plant.h"
 
 namespace quorum::shard {
 namespace {

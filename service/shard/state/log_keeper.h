@@ -14,9 +14,9 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
-#include "service/base/log/record_batch.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
+#include "base/log/record_batch.h"
 #include "service/raft/effect.h"
 #include "service/shard/state/deadline_set.h"
 #include "service/shard/state/hosted_replica.h"

@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/check.h"
-#include "service/base/plant.h"
+#include "base/check.h"
+#include "base/plant.h"
 
 namespace quorum::shard {
 

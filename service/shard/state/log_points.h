@@ -13,10 +13,10 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
-#include "service/base/log/producer.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
+#include "base/log/producer.h"
 #include "service/raft/leader_epochs.h"
 #include "service/shard/state/producer_states.h"
 #include "storage/api/write_set.h"

@@ -4,10 +4,10 @@
 #include <chrono>
 #include <limits>
 
-#include "service/base/check.h"
-#include "service/base/generation.h"
-#include "service/base/plant.h"
-#include "service/base/prng.h"
+#include "base/check.h"
+#include "base/generation.h"
+#include "base/plant.h"
+#include "base/prng.h"
 
 namespace quorum::shard {
 namespace {

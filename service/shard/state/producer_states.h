@@ -23,7 +23,7 @@
 //      clocks of the leaders, so records with wrong timestamps cannot change it;
 //   4. the id of a named producer is accepted only while it is bound to a name. So a producer that
 //      was fenced stays fenced, even after it was forgotten;
-//   5. each generation (service/base/generation.h) binds names to epochs of its own, above those of
+//   5. each generation (base/generation.h) binds names to epochs of its own, above those of
 //      all earlier generations. So a binding that a recovery has lost is never made again, and the
 //      next binding of the name fences its owner;
 //   6. rules 2 and 3 do not apply to a producer whose newest binding is a grant, because an owner
@@ -43,9 +43,9 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/log/producer.h"
-#include "service/base/log/record_batch.h"
+#include "base/ids.h"
+#include "base/log/producer.h"
+#include "base/log/record_batch.h"
 #include "service/shard/api/shard_config.h"
 #include "storage/api/write_set.h"
 

@@ -1,7 +1,7 @@
 #include "service/shard/state/reader_positions.h"
 
-#include "service/base/generation.h"
-#include "service/base/plant.h"
+#include "base/generation.h"
+#include "base/plant.h"
 
 namespace quorum::shard {
 

@@ -17,8 +17,8 @@
 
 #pragma once
 
-#include "service/base/ids.h"
-#include "service/base/log_point.h"
+#include "base/ids.h"
+#include "base/log_point.h"
 #include "service/raft/log_shape.h"
 #include "service/raft/replica.h"
 #include "service/shard/api/client_calls.h"

@@ -20,9 +20,9 @@
 #include <vector>
 
 #include "absl/container/btree_set.h"
-#include "service/base/format_level.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/format_level.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/shard/state/caller.h"
 #include "service/shard/state/shard_context.h"
 #include "storage/api/write_set.h"

@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "service/base/ids.h"
-#include "service/base/mailbox.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/mailbox.h"
+#include "base/time.h"
 #include "service/raft/event.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/peer_messages.h"

@@ -10,8 +10,8 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 
 namespace quorum::shard {
 

@@ -14,8 +14,8 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/event.h"
 #include "service/raft/replica.h"
 #include "service/shard/api/replica_status.h"

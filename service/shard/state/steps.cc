@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::shard {
 

@@ -18,10 +18,10 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
+#include "base/log/record_batch.h"
+#include "base/time.h"
 #include "service/raft/event.h"
 
 namespace quorum::shard {

@@ -11,11 +11,11 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
+#include "base/access/entries.h"
+#include "base/access/static_token.h"
 #include "google/protobuf/text_format.h"
 #include "google/protobuf/util/time_util.h"
 #include "google/rpc/code.pb.h"
-#include "service/access/entries.h"
-#include "service/access/static_token.h"
 #include "service/rpc/call_error.h"
 
 namespace quorum::transport {

@@ -23,11 +23,11 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "base/ids.h"
+#include "base/log_limit.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "google/rpc/status.pb.h"
-#include "service/base/ids.h"
-#include "service/base/log_limit.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
 
 namespace quorum::transport {
 

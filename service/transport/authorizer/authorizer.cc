@@ -5,7 +5,7 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/string_view.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 #include "service/rpc/call_error.h"
 #include "service/transport/authorizer/call_authorizer.h"
 #include "service/transport/runtime/poller_scheduler.h"

@@ -12,7 +12,7 @@
 #include <map>
 #include <memory>
 
-#include "service/access/jwt.h"
+#include "base/access/jwt.h"
 #include "service/rpc/dispatch/service.h"
 #include "service/rpc/server_call.h"
 #include "service/transport/authorizer/authorizer_state.h"

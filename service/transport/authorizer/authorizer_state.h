@@ -14,12 +14,12 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
-#include "service/access/current_table.h"
-#include "service/access/jwt.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
-#include "service/base/tls/certificate.h"
+#include "base/access/current_table.h"
+#include "base/access/jwt.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/time.h"
+#include "base/tls/certificate.h"
 #include "service/rpc/security_config.h"
 #include "service/transport/authorizer/audit_log.h"
 #include "service/transport/authorizer/quota_ledger.h"

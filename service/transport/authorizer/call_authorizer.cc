@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/access/bucket.h"
+#include "base/access/entries.h"
+#include "base/plant.h"
 #include "google/protobuf/util/time_util.h"
 #include "quorum/v1/admin.pb.h"
-#include "service/access/bucket.h"
-#include "service/access/entries.h"
-#include "service/base/plant.h"
 #include "service/transport/authorizer/denial.h"
 
 namespace quorum::transport {

@@ -24,10 +24,10 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/access/jwt.h"
-#include "service/access/table.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/access/jwt.h"
+#include "base/access/table.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/dispatch/caller.h"
 #include "service/rpc/server_call.h"

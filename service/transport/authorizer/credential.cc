@@ -4,7 +4,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
-#include "service/access/bearer.h"
+#include "base/access/bearer.h"
 #include "service/transport/runtime/principal_header.h"
 
 namespace quorum::transport {

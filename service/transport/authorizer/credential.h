@@ -9,9 +9,9 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "service/access/jwt.h"
-#include "service/access/principal.h"
-#include "service/access/table.h"
+#include "base/access/jwt.h"
+#include "base/access/principal.h"
+#include "base/access/table.h"
 #include "service/rpc/dispatch/rights.h"
 #include "service/rpc/security_config.h"
 #include "service/rpc/server_call.h"

@@ -4,9 +4,9 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "service/access/principal.h"
-#include "service/access/role.h"
-#include "service/base/text/shown.h"
+#include "base/access/principal.h"
+#include "base/access/role.h"
+#include "base/text/shown.h"
 
 namespace quorum::transport {
 namespace {

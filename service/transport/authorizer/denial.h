@@ -7,7 +7,7 @@
 
 #include <string>
 
-#include "service/access/table.h"
+#include "base/access/table.h"
 #include "service/rpc/call_error.h"
 #include "service/transport/authorizer/method_rules.h"
 

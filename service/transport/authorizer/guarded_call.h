@@ -28,8 +28,8 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/server_call.h"
 #include "service/transport/authorizer/call_authorizer.h"

@@ -7,10 +7,10 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "base/check.h"
+#include "base/log/control_record.h"
+#include "base/plant.h"
 #include "quorum/v1/error.pb.h"
-#include "service/base/check.h"
-#include "service/base/log/control_record.h"
-#include "service/base/plant.h"
 
 namespace quorum::transport {
 namespace {

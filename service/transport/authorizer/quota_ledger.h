@@ -14,9 +14,9 @@
 #include <unordered_map>
 
 #include "absl/base/thread_annotations.h"
-#include "service/access/bucket.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/access/bucket.h"
+#include "base/mutex.h"
+#include "base/time.h"
 
 namespace quorum::transport {
 

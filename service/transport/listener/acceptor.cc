@@ -16,8 +16,8 @@
 #include <string>
 #include <utility>
 
-#include "service/base/check.h"
-#include "service/base/net/socket.h"
+#include "base/check.h"
+#include "base/net/socket.h"
 #include "service/rpc/wire_limits.h"
 #include "service/transport/listener/accept_guard.h"
 

@@ -19,8 +19,8 @@
 #include <string>
 #include <thread>
 
-#include "service/base/system_clock.h"
-#include "service/base/time.h"
+#include "base/system_clock.h"
+#include "base/time.h"
 #include "service/transport/listener/handshake_limiter.h"
 #include "service/transport/listener/listening_sockets.h"
 

@@ -11,7 +11,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
-#include "service/base/grpc_version/grpc_options.h"
+#include "base/grpc_version/grpc_options.h"
 #include "service/rpc/dispatch/methods.h"
 #include "service/rpc/wire_limits.h"
 #include "service/transport/listener/accept_guard.h"

@@ -14,8 +14,8 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "service/base/grpc_version/socket_intake.h"
-#include "service/base/time.h"
+#include "base/grpc_version/socket_intake.h"
+#include "base/time.h"
 #include "service/rpc/connection_ages.h"
 #include "service/rpc/dispatch/service.h"
 #include "service/rpc/security_config.h"

@@ -9,7 +9,7 @@
 #include <chrono>
 #include <cstdint>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::transport {
 

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "base/mutex.h"
 #include "grpc/health/v1/health.pb.h"
-#include "service/base/mutex.h"
 #include "service/rpc/dispatch/service.h"
 
 namespace quorum::transport {

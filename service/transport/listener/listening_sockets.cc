@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "service/base/net/address.h"
-#include "service/base/net/socket.h"
+#include "base/net/address.h"
+#include "base/net/socket.h"
 
 namespace quorum::transport {
 

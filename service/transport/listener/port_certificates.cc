@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/tls/openssl.h"
+#include "base/tls/openssl.h"
 
 namespace quorum::transport {
 namespace {

@@ -7,9 +7,9 @@
 #include <memory>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
-#include "service/base/tls/tls_files.h"
+#include "base/mutex.h"
+#include "base/time.h"
+#include "base/tls/tls_files.h"
 
 namespace quorum::transport {
 

@@ -8,9 +8,9 @@
 #include <string>
 #include <utility>
 
+#include "base/check.h"
 #include "grpc/reflection/v1/reflection.pb.h"
 #include "grpc/reflection/v1alpha/reflection.pb.h"
-#include "service/base/check.h"
 #include "service/rpc/scheduler.h"
 
 namespace quorum::transport {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "absl/status/status_macros.h"
-#include "service/base/digest.h"
+#include "base/digest.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/error_code.h"
 

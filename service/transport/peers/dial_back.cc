@@ -3,7 +3,7 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/rpc/call_error.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/runtime/unary_client.h"

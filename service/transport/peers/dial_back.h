@@ -20,10 +20,10 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "quorum/v1/observer.pb.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
 #include "service/rpc/address_book.h"
 #include "service/rpc/dispatch/service.h"
 #include "service/shard/api/peer_messages.h"

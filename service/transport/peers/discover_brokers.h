@@ -12,10 +12,10 @@
 
 #include <vector>
 
+#include "base/cluster/known_address.h"
+#include "base/cluster/voter_set.h"
 #include "quorum/v1/observer.pb.h"
 #include "quorum/v1/voter.pb.h"
-#include "service/base/cluster/known_address.h"
-#include "service/base/cluster/voter_set.h"
 #include "service/rpc/address_book.h"
 #include "service/rpc/dispatch/service.h"
 #include "service/shard/api/peer_messages.h"

@@ -9,8 +9,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "service/base/check.h"
-#include "service/base/cluster/key_message.h"
+#include "base/check.h"
+#include "base/cluster/key_message.h"
 #include "service/rpc/call_error.h"
 #include "service/transport/peers/discover_brokers.h"
 #include "service/transport/peers/envelope_codec.h"

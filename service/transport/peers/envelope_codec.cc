@@ -4,7 +4,7 @@
 
 #include "absl/status/status_macros.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/cluster/key_message.h"
+#include "base/cluster/key_message.h"
 
 namespace quorum::transport {
 namespace {

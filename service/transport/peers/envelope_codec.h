@@ -14,9 +14,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "base/cluster/known_address.h"
+#include "base/ids.h"
 #include "quorum/v1/common.pb.h"
-#include "service/base/cluster/known_address.h"
-#include "service/base/ids.h"
 #include "service/rpc/receiver.h"
 #include "service/shard/api/peer_messages.h"
 

@@ -19,10 +19,10 @@
 #include <vector>
 
 #include "absl/status/status_macros.h"
+#include "base/log/record_batch.h"
+#include "base/log/record_check.h"
+#include "base/wire.h"
 #include "quorum/v1/observer.pb.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/log/record_check.h"
-#include "service/base/wire.h"
 #include "service/rpc/wire_rope.h"
 #include "service/transport/peers/envelope_codec.h"
 #include "service/transport/peers/error_code.h"

@@ -14,10 +14,10 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
+#include "base/check.h"
+#include "base/mutex.h"
+#include "base/system_clock.h"
 #include "quorum/v1/node.pb.h"
-#include "service/base/check.h"
-#include "service/base/mutex.h"
-#include "service/base/system_clock.h"
 #include "service/rpc/messages.h"
 #include "service/transport/runtime/call_host.h"
 #include "service/transport/runtime/forward_methods.h"

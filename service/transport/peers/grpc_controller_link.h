@@ -10,7 +10,7 @@
 #include <string>
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/controller/api/controller_link.h"
 #include "service/rpc/address_book.h"
 #include "service/transport/peers/envelope_codec.h"

@@ -9,9 +9,9 @@
 #include <variant>
 
 #include "absl/status/statusor.h"
+#include "base/overloaded.h"
 #include "quorum/v1/observer.pb.h"
 #include "quorum/v1/voter.pb.h"
-#include "service/base/overloaded.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/messages.h"
 #include "service/transport/peers/answer_codec.h"

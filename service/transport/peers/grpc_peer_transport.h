@@ -22,10 +22,10 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/cluster/known_address.h"
-#include "service/base/cluster/known_starts.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
+#include "base/cluster/known_address.h"
+#include "base/cluster/known_starts.h"
+#include "base/ids.h"
+#include "base/mutex.h"
 #include "service/rpc/founding.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/shard/api/peer_transport.h"

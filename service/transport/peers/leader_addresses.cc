@@ -4,7 +4,7 @@
 #include <set>
 #include <variant>
 
-#include "service/base/overloaded.h"
+#include "base/overloaded.h"
 
 namespace quorum::transport {
 namespace {

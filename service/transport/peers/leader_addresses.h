@@ -7,7 +7,7 @@
 
 #include <vector>
 
-#include "service/base/cluster/known_address.h"
+#include "base/cluster/known_address.h"
 #include "service/rpc/address_book.h"
 #include "service/shard/api/peer_messages.h"
 

@@ -19,8 +19,8 @@
 #include <string>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/transport/peers/margin_report.h"
 
 namespace quorum::transport {

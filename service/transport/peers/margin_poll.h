@@ -13,9 +13,9 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "service/transport/peers/margin_answers.h"
 #include "service/transport/runtime/outstanding_calls.h"
 #include "service/transport/runtime/peer_channels.h"

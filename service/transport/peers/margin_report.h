@@ -16,10 +16,10 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "quorum/v1/node.pb.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
 #include "service/transport/peers/voter_margin.h"
 
 namespace quorum::transport {

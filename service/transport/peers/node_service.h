@@ -8,8 +8,8 @@
 #include <string>
 #include <utility>
 
+#include "base/ids.h"
 #include "quorum/v1/node.pb.h"
-#include "service/base/ids.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/rpc/dispatch/service.h"
 #include "service/transport/peers/margin_report.h"

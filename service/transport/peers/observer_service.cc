@@ -9,7 +9,7 @@
 #include <variant>
 
 #include "absl/status/statusor.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/dispatch/caller.h"

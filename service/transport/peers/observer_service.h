@@ -11,8 +11,8 @@
 #include <cstddef>
 #include <memory>
 
+#include "base/time.h"
 #include "quorum/v1/observer.pb.h"
-#include "service/base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/rpc/address_book.h"
 #include "service/rpc/dispatch/service.h"

@@ -11,7 +11,7 @@
 #include <memory>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 #include "service/rpc/scheduler.h"
 
 namespace quorum::transport {

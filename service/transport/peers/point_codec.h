@@ -6,8 +6,8 @@
 
 #include <optional>
 
+#include "base/ids.h"
 #include "quorum/v1/observer.pb.h"
-#include "service/base/ids.h"
 #include "service/raft/messages.h"
 
 namespace quorum::transport {

@@ -17,9 +17,9 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
-#include "service/base/net/address.h"
-#include "service/base/net/socket.h"
-#include "service/base/time.h"
+#include "base/net/address.h"
+#include "base/net/socket.h"
+#include "base/time.h"
 #include "service/transport/runtime/poller_scheduler.h"
 
 namespace quorum::transport {

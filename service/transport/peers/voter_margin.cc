@@ -2,7 +2,7 @@
 
 #include <set>
 
-#include "service/base/cluster/majority.h"
+#include "base/cluster/majority.h"
 #include "service/rpc/soundness_codec.h"
 
 namespace quorum::transport {

@@ -16,8 +16,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/ids.h"
 #include "quorum/v1/node.pb.h"
-#include "service/base/ids.h"
 #include "service/raft/soundness.h"
 
 namespace quorum::transport {

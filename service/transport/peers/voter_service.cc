@@ -7,7 +7,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/rpc/call_error.h"
 #include "service/transport/peers/answer_codec.h"
 #include "service/transport/peers/discover_brokers.h"

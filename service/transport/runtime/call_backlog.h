@@ -33,7 +33,7 @@
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/rpc/server_call.h"
 
 namespace quorum::transport {

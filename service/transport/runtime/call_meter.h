@@ -17,8 +17,8 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/strings/string_view.h"
-#include "service/base/meters/histogram.h"
-#include "service/base/time.h"
+#include "base/meters/histogram.h"
+#include "base/time.h"
 
 namespace quorum::transport {
 

@@ -7,7 +7,7 @@
 #include <chrono>
 #include <utility>
 
-#include "service/base/system_clock.h"
+#include "base/system_clock.h"
 #include "service/transport/runtime/core_call.h"
 
 namespace quorum::transport {

@@ -11,8 +11,8 @@
 #include <cstdint>
 
 #include "absl/strings/str_replace.h"
-#include "service/base/check.h"
-#include "service/base/grpc_version/connection_tls.h"
+#include "base/check.h"
+#include "base/grpc_version/connection_tls.h"
 #include "service/rpc/messages.h"
 
 namespace quorum::transport {

@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/tls/peer_names.h"
+#include "base/tls/peer_names.h"
 #include "service/rpc/server_call.h"
 #include "service/transport/runtime/call_host.h"
 #include "service/transport/runtime/call_meter.h"

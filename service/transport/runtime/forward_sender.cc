@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/system_clock.h"
 #include "quorum/v1/node.pb.h"
-#include "service/base/system_clock.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/messages.h"
 #include "service/transport/runtime/forward_methods.h"

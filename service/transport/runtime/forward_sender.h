@@ -29,8 +29,8 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/functional/function_ref.h"
 #include "absl/strings/string_view.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "service/rpc/peer_calls.h"
 #include "service/transport/runtime/poller.h"
 

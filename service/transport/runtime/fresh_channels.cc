@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 
-#include "service/base/system_clock.h"
+#include "base/system_clock.h"
 #include "service/transport/runtime/peer_channels.h"
 
 namespace quorum::transport {

@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/format_level.h"
-#include "service/base/system_clock.h"
+#include "base/format_level.h"
+#include "base/system_clock.h"
 #include "service/rpc/call_error.h"
 #include "service/transport/runtime/forward_methods.h"
 #include "service/transport/runtime/grpc_stream.h"

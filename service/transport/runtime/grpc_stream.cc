@@ -5,7 +5,7 @@
 #include <array>
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/rpc/messages.h"
 
 namespace quorum::transport {

@@ -14,7 +14,7 @@
 #include <string>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 #include "service/rpc/peer_calls.h"
 #include "service/transport/runtime/outstanding_calls.h"
 #include "service/transport/runtime/poller.h"

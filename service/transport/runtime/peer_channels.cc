@@ -8,8 +8,8 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/check.h"
-#include "service/base/grpc_version/grpc_options.h"
+#include "base/check.h"
+#include "base/grpc_version/grpc_options.h"
 #include "service/rpc/wire_limits.h"
 #include "service/transport/runtime/peer_dialer.h"
 

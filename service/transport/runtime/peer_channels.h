@@ -35,10 +35,10 @@
 #include <utility>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/system_clock.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/system_clock.h"
+#include "base/time.h"
 #include "service/rpc/address_book.h"
 #include "service/rpc/peer_calls.h"
 #include "service/rpc/peer_liveness.h"

@@ -6,7 +6,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/grpc_version/channel_credentials.h"
+#include "base/grpc_version/channel_credentials.h"
 
 namespace quorum::transport {
 namespace {

@@ -9,9 +9,9 @@
 #include <cstdint>
 #include <memory>
 
-#include "service/base/ids.h"
-#include "service/base/tls/peer_names.h"
-#include "service/base/tls/tls_files.h"
+#include "base/ids.h"
+#include "base/tls/peer_names.h"
+#include "base/tls/tls_files.h"
 
 namespace quorum::transport {
 

@@ -11,9 +11,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/system_clock.h"
-#include "service/base/turns/borrower.h"
+#include "base/check.h"
+#include "base/system_clock.h"
+#include "base/turns/borrower.h"
 
 namespace quorum::transport {
 namespace {

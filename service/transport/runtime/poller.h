@@ -6,7 +6,7 @@
 //   1. The events of one poller run one after the other, and never inside the function that has
 //      started their operation. So a caller may hold a lock while it starts one.
 //   2. When no further event is ready, the thread runs one iteration of a shard (an event loop of
-//      the node) that the events gave work, which saves a wakeup (service/base/turns/borrower.h).
+//      the node) that the events gave work, which saves a wakeup (base/turns/borrower.h).
 //
 // The pollers start with their first use, and live until the process ends. They still run while
 // static objects are destroyed, so the process must end by std::_Exit or have no calls left.
@@ -22,7 +22,7 @@
 #include <functional>
 #include <vector>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::transport {
 

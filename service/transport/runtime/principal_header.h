@@ -10,7 +10,7 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
-#include "service/access/principal.h"
+#include "base/access/principal.h"
 #include "service/transport/runtime/peer_dialer.h"
 
 namespace quorum::transport {

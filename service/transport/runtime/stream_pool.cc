@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
-#include "service/base/system_clock.h"
+#include "base/mutex.h"
+#include "base/system_clock.h"
 #include "service/transport/runtime/grpc_stream.h"
 #include "service/transport/runtime/poller.h"
 #include "service/transport/runtime/principal_header.h"

@@ -14,7 +14,7 @@
 #include <memory>
 #include <string>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/transport/runtime/outstanding_calls.h"
 
 namespace quorum::transport {

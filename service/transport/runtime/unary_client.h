@@ -16,7 +16,7 @@
 #include <utility>
 
 #include "absl/strings/string_view.h"
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/rpc/messages.h"
 #include "service/rpc/peer_calls.h"
 #include "service/transport/runtime/outstanding_calls.h"

@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/text/line_reader.h"
 #include "client/quorumctl/records/append_json.h"
-#include "service/base/text/line_reader.h"
-#include "tests/service/base/text/string_source.h"
+#include "tests/base/text/string_source.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/digest.h"
+#include "base/log/record_image.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "service/base/digest.h"
-#include "service/base/log/record_image.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/quorumctl/quorumctl_fixture.h"
 

@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-#include "service/base/backup/manifest.h"
+#include "base/backup/manifest.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -1,4 +1,4 @@
-#include "service/base/backup/manifest.h"
+#include "base/backup/manifest.h"
 
 #include <cstddef>
 #include <string>
@@ -7,9 +7,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "base/digest.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "service/base/digest.h"
 
 namespace quorum::client::quorumctl {
 

@@ -11,8 +11,8 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "base/text/byte_source.h"
 #include "client/partitioner.h"
-#include "service/base/text/byte_source.h"
 #include "tests/client/fake_log.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/quorumctl/quorumctl_fixture.h"

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 #include "tests/client/quorumctl/quorumctl_fixture.h"
 
 namespace quorum::client::quorumctl {

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "base/system_clock.h"
 #include "client/quorumctl/cli/messages.h"
-#include "service/base/system_clock.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/quorumctl/command_line_fixture.h"
 

@@ -13,6 +13,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "base/digest.h"
+#include "base/system_clock.h"
 #include "client/keyed_table.h"
 #include "client/quorum_client.h"
 #include "client/read.h"
@@ -20,8 +22,6 @@
 #include "gmock/gmock.h"
 #include "google/protobuf/text_format.h"
 #include "gtest/gtest.h"
-#include "service/base/digest.h"
-#include "service/base/system_clock.h"
 #include "tests/client/fake_node.h"
 #include "tests/client/quorumctl/quorumctl_fixture.h"
 

@@ -7,10 +7,10 @@
 
 #include <string>
 
+#include "base/text/shown.h"
 #include "client/quorumctl/cli/contexts.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/session.h"
-#include "service/base/text/shown.h"
 
 namespace quorum::client::quorumctl {
 namespace {

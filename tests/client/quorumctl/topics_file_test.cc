@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "tests/service/base/text/string_source.h"
+#include "tests/base/text/string_source.h"
 
 namespace quorum::client::quorumctl {
 namespace {

@@ -48,7 +48,7 @@ class AnalysisTest(unittest.TestCase):
 
     def test_a_program_may_use_the_client_and_nothing_else(self):
         # @quorum//... would also follow the symbolic links that Bazel leaves in this clone.
-        folders = ("client", "proto", "service", "storage", "third_party", "tools")
+        folders = ("base", "client", "proto", "service", "storage", "third_party", "tools")
         targets = " + ".join(f"@quorum//{folder}/..." for folder in folders)
         libraries = f"visible(//:append, kind(cc_library, {targets}))"
         done = bazel("query", "--noshow_progress", libraries)

@@ -11,11 +11,11 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
+#include "base/mutex.h"
 #include "client/admin.h"
 #include "client/consumer.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
-#include "service/base/mutex.h"
 #include "tests/integration/harness/await.h"
 #include "tests/integration/harness/cluster.h"
 #include "tests/integration/harness/history_checker.h"

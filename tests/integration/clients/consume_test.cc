@@ -14,13 +14,13 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/system_clock.h"
 #include "client/admin.h"
 #include "client/cpp/consume/consumer_group.h"
 #include "client/get.h"
 #include "client/producer.h"
 #include "client/quorum_client.h"
 #include "client/read.h"
-#include "service/base/system_clock.h"
 #include "tests/integration/harness/cluster.h"
 
 namespace quorum::integration {

@@ -177,7 +177,7 @@ def options_of(verb: str) -> set[str]:
 
 def suggestions() -> Iterator[tuple[Path, str]]:
     """Each text after "quorumctl " in a message, and each verb and options of a built command."""
-    for folder in ("client", "service", "storage"):
+    for folder in ("base", "client", "service", "storage"):
         for path in sorted([*(ROOT / folder).rglob("*.cc"), *(ROOT / folder).rglob("*.h")]):
             source = re.sub(r'(?s)R"\(.*?\)"', "", path.read_text("utf-8"))
             source = re.sub(r"(?m)^\s*//.*|\n#include.*", "", source)

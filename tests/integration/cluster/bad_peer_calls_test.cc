@@ -95,7 +95,7 @@ std::vector<PeerCall> Envelopes() {
   };
 }
 
-// The highest epoch that does not claim a recovery (service/base/generation.h).
+// The highest epoch that does not claim a recovery (base/generation.h).
 constexpr int64_t kLastOfGeneration = 999'999'999'999'999;
 
 std::vector<PeerCall> Votes() {

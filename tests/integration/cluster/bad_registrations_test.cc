@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "base/check.h"
 #include "quorum/v1/node.grpc.pb.h"
-#include "service/base/check.h"
 #include "tests/integration/harness/bad_call.h"
 #include "tests/integration/harness/node.h"
 #include "tests/integration/harness/stubs.h"

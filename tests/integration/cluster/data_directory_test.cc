@@ -17,8 +17,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "service/base/check.h"
-#include "service/base/crc32c.h"
+#include "base/check.h"
+#include "base/crc32c.h"
 #include "tests/integration/harness/cluster.h"
 #include "tests/integration/harness/node.h"
 

@@ -9,9 +9,9 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "base/check.h"
+#include "base/ids.h"
 #include "quorum/v1/observer.grpc.pb.h"
-#include "service/base/check.h"
-#include "service/base/ids.h"
 #include "tests/integration/harness/await.h"
 #include "tests/integration/harness/puppet.h"
 #include "tests/integration/harness/stubs.h"

@@ -17,7 +17,7 @@
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 #include "tests/integration/harness/cluster.h"
 #include "tests/integration/harness/workload.h"
 

@@ -11,8 +11,8 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/format_level.h"
-#include "service/base/ids.h"
+#include "base/format_level.h"
+#include "base/ids.h"
 #include "tests/integration/harness/cluster.h"
 
 namespace quorum::integration {

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "tests/integration/harness/bad_call.h"
 #include "tests/integration/harness/puppet.h"
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/time.h"
+#include "base/time.h"
 #include "tests/integration/harness/await.h"
 #include "tests/integration/harness/cluster.h"
 

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <thread>
 
-#include "service/base/system_clock.h"
+#include "base/system_clock.h"
 
 namespace quorum::integration {
 namespace {

@@ -13,7 +13,7 @@
 #include <functional>
 #include <string>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::integration {
 

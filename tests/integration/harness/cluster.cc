@@ -7,7 +7,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::integration {
 namespace {

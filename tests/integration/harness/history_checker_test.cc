@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/prng.h"
+#include "base/prng.h"
 
 namespace quorum::integration {
 namespace {

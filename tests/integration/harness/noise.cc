@@ -3,7 +3,7 @@
 #include <atomic>
 #include <cstdint>
 
-#include "service/base/prng.h"
+#include "base/prng.h"
 
 namespace quorum::integration {
 

@@ -15,7 +15,7 @@
 #include <sstream>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::integration {
 namespace {

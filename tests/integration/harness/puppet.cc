@@ -3,7 +3,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_replace.h"
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::integration {
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "base/check.h"
 #include "google/rpc/error_details.pb.h"
-#include "service/base/check.h"
 
 namespace quorum::integration {
 namespace {

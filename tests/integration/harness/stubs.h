@@ -15,13 +15,13 @@
 #include <string>
 #include <vector>
 
+#include "base/time.h"
 #include "google/rpc/status.pb.h"
 #include "grpc/health/v1/health.grpc.pb.h"
 #include "quorum/v1/admin.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
 #include "quorum/v1/observer.grpc.pb.h"
 #include "quorum/v1/voter.grpc.pb.h"
-#include "service/base/time.h"
 #include "tests/integration/harness/await.h"
 #include "tests/integration/harness/history.h"
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/prng.h"
+#include "base/check.h"
+#include "base/prng.h"
 #include "tests/integration/harness/history_checker.h"
 
 namespace quorum::integration {

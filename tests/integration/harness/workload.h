@@ -24,7 +24,7 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 #include "tests/integration/harness/cluster.h"
 #include "tests/integration/harness/history.h"
 

@@ -11,11 +11,11 @@
 #include <variant>
 
 #include "absl/strings/numbers.h"
+#include "base/check.h"
 #include "client/bootstrap.h"
 #include "client/consumer.h"
 #include "client/credentials.h"
 #include "client/quorum_client.h"
-#include "service/base/check.h"
 
 namespace quorum::client {
 namespace {

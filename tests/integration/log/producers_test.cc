@@ -20,7 +20,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 #include "tests/integration/harness/await.h"
 #include "tests/integration/harness/cluster.h"
 #include "tests/integration/harness/history_checker.h"

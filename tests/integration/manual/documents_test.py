@@ -120,7 +120,7 @@ def broken_citations(path, text):
 
 def missing_paths(path, text):
     """Paths and Bazel labels from the root. A name may lack the ending of its file."""
-    top = r"(?:\.ci|client|deploy|docs|proto|service|storage|tests|third_party|tools)"
+    top = r"(?:\.ci|base|client|deploy|docs|proto|service|storage|tests|third_party|tools)"
     start = rf"(?:(?<=`)|(?<=`//))({top}/[\w./-]*\w)(?=[`:])"
     comment = rf"(?<![\w/.\"<-])({top}/[\w/-]+\.(?:h|cc|py|sh|proto|bzl))\b"
     if path.endswith(".md"):

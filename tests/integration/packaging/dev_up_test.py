@@ -291,7 +291,7 @@ class ProgressTest(unittest.TestCase):
 
     def test_bazel_names_the_object_files_of_a_build(self):
         # No build uses this output folder, so all its object files are missing.
-        script = f"cd {ROOT}; missing_objects --platform_suffix=unbuilt -- //service/base:basics"
+        script = f"cd {ROOT}; missing_objects --platform_suffix=unbuilt -- //base:basics"
         objects = self.run_bash(script).split()
         self.assertTrue(objects)
         for path in objects:

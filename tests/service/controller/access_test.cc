@@ -17,9 +17,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/access/entries.h"
-#include "service/access/principal.h"
-#include "service/access/table.h"
+#include "base/access/entries.h"
+#include "base/access/principal.h"
+#include "base/access/table.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "tests/service/controller/moving_cluster.h"
 

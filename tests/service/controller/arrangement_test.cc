@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/prng.h"
+#include "base/prng.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/placement.h"
 #include "service/controller/catalog/plans.h"

@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "service/base/cluster/founding_number.h"
-#include "service/base/format_level.h"
+#include "base/cluster/founding_number.h"
+#include "base/format_level.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "tests/service/controller/mini_cluster.h"
 

@@ -4,9 +4,9 @@
 #include <gtest/gtest.h>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/prng.h"
-#include "service/base/topics/topic_config.h"
-#include "service/base/topics/topic_name.h"
+#include "base/prng.h"
+#include "base/topics/topic_config.h"
+#include "base/topics/topic_name.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "service/controller/catalog/placement.h"
 

@@ -15,10 +15,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/cluster/founding_number.h"
-#include "service/base/log/producer.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/prng.h"
+#include "base/cluster/founding_number.h"
+#include "base/log/producer.h"
+#include "base/log/record_codec.h"
+#include "base/prng.h"
 #include "tests/service/controller/mini_cluster.h"
 #include "tests/sim/disk/simulated_images.h"
 

@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "service/base/format_level.h"
-#include "service/base/ids.h"
+#include "base/format_level.h"
+#include "base/ids.h"
 #include "service/controller/catalog/catalog.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "tests/service/controller/mini_cluster.h"

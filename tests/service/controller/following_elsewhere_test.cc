@@ -4,7 +4,7 @@
 
 #include <chrono>
 
-#include "service/base/prng.h"
+#include "base/prng.h"
 #include "tests/service/controller/mini_cluster.h"
 
 namespace quorum::controller {

@@ -11,7 +11,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/generation.h"
+#include "base/generation.h"
 #include "service/controller/catalog/catalog_views.h"
 #include "tests/service/controller/moving_cluster.h"
 

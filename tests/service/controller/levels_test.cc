@@ -13,12 +13,12 @@
 #include <variant>
 #include <vector>
 
-#include "service/access/entries.h"
-#include "service/access/principal.h"
-#include "service/base/format_level.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/plant.h"
-#include "service/base/plant_testing.h"
+#include "base/access/entries.h"
+#include "base/access/principal.h"
+#include "base/format_level.h"
+#include "base/log/record_codec.h"
+#include "base/plant.h"
+#include "base/plant_testing.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "tests/service/controller/mini_cluster.h"
 

@@ -6,8 +6,8 @@
 #include <chrono>
 #include <cstdint>
 
-#include "service/base/check.h"
-#include "service/base/ids.h"
+#include "base/check.h"
+#include "base/ids.h"
 #include "tests/service/controller/mini_cluster.h"
 
 namespace quorum::controller {

@@ -4,8 +4,8 @@
 
 #include <utility>
 
-#include "service/base/check.h"
-#include "service/base/log/record_codec.h"
+#include "base/check.h"
+#include "base/log/record_codec.h"
 
 namespace quorum::controller {
 namespace {

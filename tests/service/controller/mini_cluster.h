@@ -15,9 +15,9 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/check.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/check.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/controller/catalog/catalog.h"
 #include "service/controller/node_controller.h"
 #include "service/shard/shard.h"

@@ -5,7 +5,7 @@
 #include <string>
 #include <variant>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/controller/catalog/plans.h"
 
 namespace quorum::controller {

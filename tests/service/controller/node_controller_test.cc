@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/prng.h"
+#include "base/prng.h"
 #include "tests/service/controller/mini_cluster.h"
 
 namespace quorum::controller {

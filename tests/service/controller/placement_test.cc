@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/prng.h"
+#include "base/ids.h"
+#include "base/prng.h"
 
 namespace quorum::controller {
 namespace {

@@ -12,13 +12,13 @@
 #include <variant>
 #include <vector>
 
-#include "service/access/entries.h"
-#include "service/access/principal.h"
-#include "service/access/table.h"
-#include "service/base/generation.h"
-#include "service/base/log/control_record.h"
-#include "service/base/log/producer.h"
-#include "service/base/recovery/recovery_files.h"
+#include "base/access/entries.h"
+#include "base/access/principal.h"
+#include "base/access/table.h"
+#include "base/generation.h"
+#include "base/log/control_record.h"
+#include "base/log/producer.h"
+#include "base/recovery/recovery_files.h"
 #include "service/controller/catalog/catalog_views.h"
 #include "storage/layout/lost_majority.h"
 #include "storage/layout/read_batches.h"

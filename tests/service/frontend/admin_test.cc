@@ -11,8 +11,8 @@
 #include <utility>
 #include <variant>
 
+#include "base/overloaded.h"
 #include "quorum/v1/admin.grpc.pb.h"
-#include "service/base/overloaded.h"
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
 

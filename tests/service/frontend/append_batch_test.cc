@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/mutex.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/mutex.h"
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
 

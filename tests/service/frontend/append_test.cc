@@ -11,8 +11,8 @@
 #include <variant>
 #include <vector>
 
+#include "base/log/record_codec.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/log/record_codec.h"
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/append_fixture.h"

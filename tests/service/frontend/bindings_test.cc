@@ -19,9 +19,9 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/log/control_record.h"
-#include "service/base/mutex.h"
-#include "service/base/net/socket.h"
+#include "base/log/control_record.h"
+#include "base/mutex.h"
+#include "base/net/socket.h"
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
 

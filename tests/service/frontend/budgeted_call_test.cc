@@ -11,8 +11,8 @@
 #include <variant>
 #include <vector>
 
+#include "base/mutex.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/mutex.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/dispatch/memory_budget.h"
 #include "tests/service/frontend/client_node.h"

@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "service/base/plant_testing.h"
-#include "service/base/prng.h"
+#include "base/plant_testing.h"
+#include "base/prng.h"
 #include "service/frontend/routing/call_route.h"
 
 namespace quorum::transport {

@@ -10,8 +10,8 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/plant_testing.h"
-#include "service/base/prng.h"
+#include "base/plant_testing.h"
+#include "base/prng.h"
 
 namespace quorum::transport {
 namespace {

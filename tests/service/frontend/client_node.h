@@ -10,11 +10,11 @@
 #include <memory>
 #include <string>
 
+#include "base/log/record_batch.h"
+#include "base/system_clock.h"
+#include "base/time.h"
 #include "quorum/v1/admin.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/system_clock.h"
-#include "service/base/time.h"
 #include "service/frontend/admin/admin_service.h"
 #include "service/frontend/lead/bindings.h"
 #include "service/frontend/log_service.h"

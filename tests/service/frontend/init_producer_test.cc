@@ -9,9 +9,9 @@
 #include <utility>
 #include <variant>
 
+#include "base/log/control_record.h"
 #include "quorum/v1/admin.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/log/control_record.h"
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
 

@@ -9,8 +9,8 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "base/system_clock.h"
 #include "quorum/v1/admin.grpc.pb.h"
-#include "service/base/system_clock.h"
 #include "tests/service/frontend/client_node.h"
 
 namespace quorum::transport {

@@ -9,8 +9,8 @@
 #include <variant>
 #include <vector>
 
+#include "base/overloaded.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/overloaded.h"
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
 #include "tests/service/transport/common/random_messages.h"

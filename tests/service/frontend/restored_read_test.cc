@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/log/record_image.h"
-#include "service/base/prng.h"
+#include "base/log/record_codec.h"
+#include "base/log/record_image.h"
+#include "base/prng.h"
 #include "service/frontend/read/reader.h"
 #include "service/frontend/read/tail_codec.h"
 #include "service/rpc/call_error.h"

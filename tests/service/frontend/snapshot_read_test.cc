@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/log/record_codec.h"
+#include "base/log/record_image.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/log/record_image.h"
 #include "service/frontend/read/image_cursor.h"
 #include "service/rpc/call_error.h"
 #include "service/transport/runtime/poller_scheduler.h"

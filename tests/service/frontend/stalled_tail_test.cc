@@ -11,8 +11,8 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "base/log/record_codec.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/log/record_codec.h"
 #include "service/rpc/call_error.h"
 #include "service/transport/runtime/poller_scheduler.h"
 #include "tests/service/frontend/client_node.h"

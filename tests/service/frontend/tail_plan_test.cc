@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
+#include "base/log/record_codec.h"
+#include "base/prng.h"
 #include "quorum/v1/record.pb.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/prng.h"
 #include "tests/service/transport/common/random_messages.h"
 
 namespace quorum::transport {

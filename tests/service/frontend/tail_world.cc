@@ -8,7 +8,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/frontend/log_service.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/dispatch/caller.h"

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
-#include "service/base/prng.h"
+#include "base/prng.h"
 
 namespace quorum::transport {
 namespace {

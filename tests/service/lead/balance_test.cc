@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "service/base/prng.h"
+#include "base/prng.h"
 
 namespace quorum::lead {
 namespace {

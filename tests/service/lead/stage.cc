@@ -4,8 +4,8 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/check.h"
-#include "service/base/overloaded.h"
+#include "base/check.h"
+#include "base/overloaded.h"
 
 namespace quorum::lead {
 

@@ -5,9 +5,9 @@
 
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
+#include "base/time.h"
 
 namespace quorum::raft {
 namespace {

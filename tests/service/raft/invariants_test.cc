@@ -6,8 +6,8 @@
 #include <optional>
 #include <utility>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
 #include "service/raft/config.h"
 #include "service/raft/log_shape.h"
 #include "service/raft/state.h"

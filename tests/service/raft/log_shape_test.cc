@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/prng.h"
+#include "base/ids.h"
+#include "base/prng.h"
 #include "service/raft/leader_epochs.h"
 
 namespace quorum::raft {

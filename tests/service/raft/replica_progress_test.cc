@@ -9,8 +9,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 
 namespace quorum::raft {
 namespace {

@@ -11,9 +11,9 @@
 #include <set>
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/prng.h"
-#include "service/base/time.h"
+#include "base/cluster/voter_set.h"
+#include "base/prng.h"
+#include "base/time.h"
 #include "service/raft/on_resign.h"
 #include "service/raft/state.h"
 

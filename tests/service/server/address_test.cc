@@ -1,4 +1,4 @@
-#include "service/base/net/address.h"
+#include "base/net/address.h"
 
 #include <gtest/gtest.h>
 

@@ -16,8 +16,8 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/system_clock.h"
+#include "base/check.h"
+#include "base/system_clock.h"
 #include "service/server/process/loop_thread.h"
 
 namespace quorum::server {

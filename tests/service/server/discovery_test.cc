@@ -14,10 +14,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/cluster/known_address.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
 #include "quorum/v1/observer.grpc.pb.h"
-#include "service/base/cluster/known_address.h"
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
 #include "service/rpc/address_book.h"
 #include "service/server/node/peers_file.h"
 #include "service/transport/listener/grpc_server.h"

@@ -8,7 +8,7 @@
 #include <set>
 #include <string>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/server/process/entropy.h"
 
 namespace quorum::server {

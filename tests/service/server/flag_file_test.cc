@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "tests/service/base/text/string_source.h"
+#include "tests/base/text/string_source.h"
 
 namespace quorum::server {
 namespace {

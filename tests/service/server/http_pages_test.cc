@@ -13,7 +13,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/server/process/exit.h"
 
 namespace quorum::server {

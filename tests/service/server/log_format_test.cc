@@ -11,7 +11,7 @@
 #include <string>
 
 #include "absl/strings/str_split.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/server/process/exit.h"
 #include "service/server/process/log_output.h"
 

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/meters/histogram.h"
+#include "base/meters/histogram.h"
 #include "service/server/health/metrics.h"
 #include "service/server/health/node_meters.h"
 #include "service/transport/runtime/call_meter.h"

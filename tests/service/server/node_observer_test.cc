@@ -7,7 +7,7 @@
 #include <sstream>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/log_limit.h"
+#include "base/log_limit.h"
 #include "service/server/process/exit.h"
 #include "tests/service/server/fake_clock.h"
 

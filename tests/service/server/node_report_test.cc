@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/text/shown.h"
+#include "base/text/shown.h"
 #include "service/server/health/recent_syncs.h"
 #include "service/server/process/last_warnings.h"
 

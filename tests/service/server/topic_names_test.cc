@@ -4,9 +4,9 @@
 
 #include <string>
 
-#include "service/base/log/record_codec.h"
-#include "service/base/log/record_image.h"
-#include "service/base/system_clock.h"
+#include "base/log/record_codec.h"
+#include "base/log/record_image.h"
+#include "base/system_clock.h"
 #include "service/controller/catalog/catalog_records.h"
 
 namespace quorum::server {

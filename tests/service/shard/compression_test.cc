@@ -10,11 +10,11 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/check.h"
-#include "service/base/format_level.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/plant_testing.h"
-#include "service/base/prng.h"
+#include "base/check.h"
+#include "base/format_level.h"
+#include "base/log/record_codec.h"
+#include "base/plant_testing.h"
+#include "base/prng.h"
 #include "tests/service/shard/shard_cluster.h"
 #include "tests/service/shard/shard_fixtures.h"
 #include "tests/service/shard/shard_harness.h"

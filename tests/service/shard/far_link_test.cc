@@ -14,8 +14,8 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/check.h"
-#include "service/base/log/record_codec.h"
+#include "base/check.h"
+#include "base/log/record_codec.h"
 #include "tests/service/shard/shard_cluster.h"
 #include "tests/service/shard/shard_fixtures.h"
 

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <initializer_list>
 
-#include "service/base/log/record_codec.h"
+#include "base/log/record_codec.h"
 
 namespace quorum::shard {
 namespace {

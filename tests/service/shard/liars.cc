@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
-#include "service/base/log/control_record.h"
-#include "service/base/log/producer.h"
+#include "base/log/control_record.h"
+#include "base/log/producer.h"
 
 namespace quorum::shard {
 namespace {

@@ -15,8 +15,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/log_point.h"
-#include "service/base/prng.h"
+#include "base/log_point.h"
+#include "base/prng.h"
 #include "service/shard/api/peer_messages.h"
 #include "tests/service/shard/shard_harness.h"
 

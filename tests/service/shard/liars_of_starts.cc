@@ -8,11 +8,11 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/digest.h"
-#include "service/base/format_level.h"
-#include "service/base/log/control_record.h"
-#include "service/base/log/log_start.h"
-#include "service/base/log/snapshot_codec.h"
+#include "base/digest.h"
+#include "base/format_level.h"
+#include "base/log/control_record.h"
+#include "base/log/log_start.h"
+#include "base/log/snapshot_codec.h"
 #include "tests/service/shard/liars.h"
 
 namespace quorum::shard {

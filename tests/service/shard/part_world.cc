@@ -3,8 +3,8 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/check.h"
-#include "service/base/overloaded.h"
+#include "base/check.h"
+#include "base/overloaded.h"
 #include "service/raft/replica.h"
 
 namespace quorum::shard {

@@ -14,10 +14,10 @@
 #include <functional>
 #include <vector>
 
-#include "service/base/cluster/known_starts.h"
-#include "service/base/ids.h"
-#include "service/base/mailbox.h"
-#include "service/base/time.h"
+#include "base/cluster/known_starts.h"
+#include "base/ids.h"
+#include "base/mailbox.h"
+#include "base/time.h"
 #include "service/raft/effect.h"
 #include "service/raft/event.h"
 #include "service/shard/api/peer_transport.h"

@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log/record_batch.h"
+#include "base/time.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/service/shard/shard_fixtures.h"
 #include "tests/service/shard/shard_harness.h"

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/prng.h"
+#include "base/prng.h"
 #include "tests/service/shard/shard_harness.h"
 
 namespace quorum::shard {

@@ -6,8 +6,8 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/check.h"
-#include "service/base/overloaded.h"
+#include "base/check.h"
+#include "base/overloaded.h"
 #include "tests/sim/disk/memory_disk.h"
 
 namespace quorum::shard {

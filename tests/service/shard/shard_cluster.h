@@ -22,8 +22,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/disk_room.h"
 #include "service/shard/api/peer_messages.h"

@@ -8,8 +8,8 @@
 #include <memory>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "tests/service/shard/shard_cluster.h"
 
 namespace quorum::shard {

@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/wire.h"
+#include "base/wire.h"
 
 namespace quorum::shard {
 

@@ -7,7 +7,7 @@
 #include <optional>
 #include <utility>
 
-#include "service/base/grant.h"
+#include "base/grant.h"
 #include "tests/service/shard/producer_calls.h"
 #include "tests/service/shard/shard_producers_fixture.h"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::shard {
 namespace {

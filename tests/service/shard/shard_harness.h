@@ -24,9 +24,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/raft/replica.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/peer_messages.h"

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <set>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/raft/replica.h"
 #include "tests/service/shard/shard_cluster.h"
 #include "tests/service/shard/shard_fixtures.h"

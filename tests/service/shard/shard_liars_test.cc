@@ -7,7 +7,7 @@
 #include <map>
 #include <string>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "tests/service/shard/liars.h"
 
 namespace quorum::shard {

@@ -6,7 +6,7 @@
 
 #include <cstdint>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/service/shard/producer_calls.h"
 #include "tests/service/shard/shard_fixtures.h"

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "service/base/plant_testing.h"
+#include "base/plant_testing.h"
 #include "tests/service/shard/producer_calls.h"
 
 namespace quorum::shard {

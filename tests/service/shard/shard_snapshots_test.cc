@@ -7,11 +7,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/digest.h"
+#include "base/log/control_record.h"
+#include "base/log/log_start.h"
+#include "base/log/snapshot_codec.h"
 #include "gtest/gtest.h"
-#include "service/base/digest.h"
-#include "service/base/log/control_record.h"
-#include "service/base/log/log_start.h"
-#include "service/base/log/snapshot_codec.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/service/shard/shard_fixtures.h"
 #include "tests/service/shard/shard_harness.h"

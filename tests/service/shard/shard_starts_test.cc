@@ -10,7 +10,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/cluster/known_starts.h"
+#include "base/cluster/known_starts.h"
 #include "tests/service/shard/shard_harness.h"
 
 namespace quorum::shard {

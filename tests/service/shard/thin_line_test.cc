@@ -12,9 +12,9 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/check.h"
-#include "service/base/log/record_check.h"
-#include "service/base/wire.h"
+#include "base/check.h"
+#include "base/log/record_check.h"
+#include "base/wire.h"
 #include "tests/service/shard/shard_cluster.h"
 #include "tests/service/shard/shard_fixtures.h"
 #include "tests/service/shard/shard_harness.h"

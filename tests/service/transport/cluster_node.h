@@ -13,9 +13,9 @@
 #include <string>
 #include <vector>
 
+#include "base/format_level.h"
 #include "quorum/v1/admin.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/format_level.h"
 #include "service/shard/shard.h"
 #include "service/shard/shared/peer_windows.h"
 #include "service/transport/listener/grpc_server.h"

@@ -18,13 +18,13 @@
 #include <variant>
 #include <vector>
 
+#include "base/log/record_batch.h"
+#include "base/log/record_codec.h"
+#include "base/mutex.h"
+#include "base/overloaded.h"
 #include "quorum/v1/log.grpc.pb.h"
 #include "quorum/v1/observer.grpc.pb.h"
 #include "quorum/v1/voter.grpc.pb.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/mutex.h"
-#include "service/base/overloaded.h"
 #include "service/rpc/call_error.h"
 #include "service/shard/api/peer_messages.h"
 #include "service/transport/listener/grpc_server.h"

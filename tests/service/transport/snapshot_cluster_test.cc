@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/digest.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "service/base/digest.h"
 #include "service/frontend/write/restore_checks.h"
 #include "service/rpc/call_error.h"
 #include "tests/service/transport/cluster_node.h"

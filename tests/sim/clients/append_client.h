@@ -13,10 +13,10 @@
 #include <functional>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/prng.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log/record_codec.h"
+#include "base/prng.h"
+#include "base/time.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/sim/clients/conditions.h"
 #include "tests/sim/world/world.h"

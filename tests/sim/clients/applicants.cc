@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/format_level.h"
+#include "base/format_level.h"
 
 namespace quorum::sim {
 

@@ -17,8 +17,8 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/prng.h"
+#include "base/ids.h"
+#include "base/prng.h"
 #include "service/controller/api/catalog_api.h"
 #include "tests/sim/world/sim_node.h"
 #include "tests/sim/world/world.h"

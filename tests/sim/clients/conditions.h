@@ -10,7 +10,7 @@
 #include <optional>
 #include <string>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/sim/oracles/replica_log.h"
 

@@ -9,9 +9,9 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "base/ids.h"
+#include "base/prng.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/ids.h"
-#include "service/base/prng.h"
 #include "tests/sim/world/world.h"
 
 namespace quorum::sim {

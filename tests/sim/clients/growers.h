@@ -15,7 +15,7 @@
 #include <memory>
 #include <vector>
 
-#include "service/base/prng.h"
+#include "base/prng.h"
 #include "service/controller/catalog/catalog.h"
 #include "tests/sim/clients/open_calls.h"
 #include "tests/sim/faults/faults.h"

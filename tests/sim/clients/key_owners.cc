@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/key_hash.h"
+#include "base/key_hash.h"
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/peer_calls.h"

@@ -6,7 +6,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/key_hash.h"
+#include "base/key_hash.h"
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/peer_calls.h"

@@ -15,9 +15,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/prng.h"
 #include "quorum/v1/commit.pb.h"
 #include "quorum/v1/key.pb.h"
-#include "service/base/prng.h"
 #include "service/controller/catalog/catalog.h"
 #include "tests/sim/clients/key_owners.h"
 #include "tests/sim/clients/key_watcher.h"

@@ -8,8 +8,8 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/key_hash.h"
+#include "base/check.h"
+#include "base/key_hash.h"
 #include "service/frontend/keys/table/key_tokens.h"
 #include "service/rpc/messages.h"
 

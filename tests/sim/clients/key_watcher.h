@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
+#include "base/prng.h"
 #include "quorum/v1/key.pb.h"
-#include "service/base/prng.h"
 #include "service/controller/catalog/catalog.h"
 #include "service/rpc/peer_calls.h"
 #include "tests/sim/oracles/oracle_keys.h"

@@ -1,7 +1,7 @@
 #include "tests/sim/clients/lead_link.h"
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/rpc/messages.h"
 
 namespace quorum::sim {

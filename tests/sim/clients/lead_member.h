@@ -17,8 +17,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/log/record_batch.h"
-#include "service/base/prng.h"
+#include "base/log/record_batch.h"
+#include "base/prng.h"
 #include "tests/sim/clients/lead_link.h"
 #include "tests/sim/clients/open_calls.h"
 #include "tests/sim/oracles/oracle_coordinators.h"

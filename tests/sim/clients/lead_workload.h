@@ -20,7 +20,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/prng.h"
+#include "base/prng.h"
 #include "tests/sim/clients/lead_member.h"
 #include "tests/sim/clients/open_calls.h"
 #include "tests/sim/oracles/oracle_coordinators.h"

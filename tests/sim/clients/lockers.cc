@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "base/key_hash.h"
 #include "quorum/v1/turn.pb.h"
-#include "service/base/key_hash.h"
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/peer_calls.h"

@@ -14,8 +14,8 @@
 #include <string>
 #include <vector>
 
+#include "base/prng.h"
 #include "quorum/v1/key.pb.h"
-#include "service/base/prng.h"
 #include "service/controller/catalog/catalog.h"
 #include "tests/sim/oracles/oracle_keys.h"
 #include "tests/sim/world/world.h"

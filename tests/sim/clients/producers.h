@@ -23,9 +23,9 @@
 #include <string>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/prng.h"
+#include "base/ids.h"
+#include "base/log/record_batch.h"
+#include "base/prng.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/sim/clients/conditions.h"

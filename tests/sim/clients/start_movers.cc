@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/digest.h"
-#include "service/base/format_level.h"
+#include "base/digest.h"
+#include "base/format_level.h"
 #include "tests/sim/clients/topics.h"
 
 namespace quorum::sim {

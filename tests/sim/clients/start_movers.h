@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/prng.h"
+#include "base/prng.h"
 #include "tests/sim/clients/open_calls.h"
 #include "tests/sim/world/sim_node.h"
 #include "tests/sim/world/world.h"

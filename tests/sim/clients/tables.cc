@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/log/record_codec.h"
+#include "base/log/record_codec.h"
 
 namespace quorum::sim {
 

@@ -17,8 +17,8 @@
 #include <string>
 #include <vector>
 
+#include "base/prng.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/prng.h"
 #include "service/rpc/peer_calls.h"
 #include "tests/sim/oracles/oracle_tails.h"
 #include "tests/sim/world/world.h"

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/format_level.h"
-#include "service/base/topics/topic_config.h"
+#include "base/format_level.h"
+#include "base/topics/topic_config.h"
 
 namespace quorum::sim {
 

@@ -19,9 +19,9 @@
 #include <string>
 #include <vector>
 
-#include "service/base/cleanup_policy.h"
-#include "service/base/ids.h"
-#include "service/base/prng.h"
+#include "base/cleanup_policy.h"
+#include "base/ids.h"
+#include "base/prng.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/controller/catalog/catalog.h"
 #include "tests/sim/world/sim_node.h"

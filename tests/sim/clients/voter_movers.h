@@ -15,9 +15,9 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/prng.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/prng.h"
+#include "base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "tests/sim/clients/open_calls.h"
 #include "tests/sim/faults/faults.h"

@@ -14,8 +14,8 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/prng.h"
+#include "base/ids.h"
+#include "base/prng.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/sim/clients/append_client.h"
 #include "tests/sim/world/sim_node.h"

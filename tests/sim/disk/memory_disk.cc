@@ -9,8 +9,8 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/plant.h"
+#include "base/check.h"
+#include "base/plant.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/read_batches.h"
 #include "storage/layout/starts_codec.h"

@@ -33,10 +33,10 @@
 #include <string>
 #include <vector>
 
-#include "service/base/cluster/known_starts.h"
-#include "service/base/ids.h"
-#include "service/base/prng.h"
-#include "service/base/time.h"
+#include "base/cluster/known_starts.h"
+#include "base/ids.h"
+#include "base/prng.h"
+#include "base/time.h"
 #include "storage/api/image_store.h"
 #include "storage/api/log_reader.h"
 #include "storage/api/log_writer.h"

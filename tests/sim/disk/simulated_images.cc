@@ -14,7 +14,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "service/base/log/record_codec.h"
+#include "base/log/record_codec.h"
 #include "storage/images/image_recovery.h"
 #include "storage/images/stored_image.h"
 #include "storage/layout/key_codec.h"

@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/prng.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/prng.h"
+#include "base/time.h"
 #include "tests/sim/experiments/command.h"
 #include "tests/sim/experiments/scale.h"
 #include "tests/sim/experiments/tcp_network.h"

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/cluster/voter_set.h"
+#include "base/check.h"
+#include "base/cluster/voter_set.h"
 
 namespace quorum::sim {
 namespace {

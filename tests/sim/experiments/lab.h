@@ -12,8 +12,8 @@
 #include <memory>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/prng.h"
+#include "base/ids.h"
+#include "base/prng.h"
 #include "service/raft/config.h"
 #include "tests/sim/experiments/lab_node.h"
 #include "tests/sim/experiments/tcp_network.h"

@@ -6,8 +6,8 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/format_level.h"
+#include "base/check.h"
+#include "base/format_level.h"
 #include "service/controller/api/controller_config.h"
 
 namespace quorum::sim {

@@ -14,9 +14,9 @@
 #include <string>
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
-#include "service/base/prng.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
+#include "base/prng.h"
 #include "service/controller/api/controller_link.h"
 #include "service/controller/node_controller.h"
 #include "service/raft/config.h"

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "absl/strings/str_format.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "tests/sim/experiments/lab.h"
 
 namespace quorum::sim {

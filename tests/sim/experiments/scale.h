@@ -9,7 +9,7 @@
 #include <ostream>
 #include <vector>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::sim {
 

@@ -15,9 +15,9 @@
 #include <map>
 #include <tuple>
 
-#include "service/base/ids.h"
-#include "service/base/prng.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/prng.h"
+#include "base/time.h"
 #include "service/raft/event.h"
 #include "tests/sim/world/event_queue.h"
 

@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
-#include "service/base/log/record_codec.h"
+#include "base/log/record_codec.h"
 #include "tests/sim/experiments/lab.h"
 
 namespace quorum::sim {

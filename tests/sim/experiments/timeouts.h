@@ -11,7 +11,7 @@
 #include <ostream>
 #include <vector>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "service/raft/config.h"
 
 namespace quorum::sim {

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/recover.h"
 #include "tests/sim/faults/faults.h"

@@ -35,10 +35,10 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/cluster/process_start.h"
-#include "service/base/ids.h"
-#include "service/base/prng.h"
-#include "service/base/recovery/recovery_plan.h"
+#include "base/cluster/process_start.h"
+#include "base/ids.h"
+#include "base/prng.h"
+#include "base/recovery/recovery_plan.h"
 #include "tests/sim/clients/producers.h"
 #include "tests/sim/clients/topics.h"
 #include "tests/sim/clients/workload.h"

@@ -13,8 +13,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/cluster/known_starts.h"
+#include "base/check.h"
+#include "base/cluster/known_starts.h"
 #include "storage/layout/recover.h"
 #include "tests/sim/faults/faults.h"
 

@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/check.h"
+#include "base/generation.h"
+#include "base/log/record_codec.h"
+#include "base/recovery/recovery_plan.h"
 #include "quorum/v1/key.pb.h"
-#include "service/base/check.h"
-#include "service/base/generation.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/recovery/recovery_plan.h"
 #include "service/controller/catalog/catalog.h"
 #include "service/rpc/peer_calls.h"
 #include "storage/layout/read_batches.h"

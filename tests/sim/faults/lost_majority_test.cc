@@ -10,7 +10,7 @@
 #include <iostream>
 #include <string>
 
-#include "service/base/plant_testing.h"
+#include "base/plant_testing.h"
 #include "tests/sim/world/sim_options.h"
 
 namespace quorum::sim {

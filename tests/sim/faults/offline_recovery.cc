@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "storage/layout/lost_majority.h"
 #include "storage/layout/recover.h"
 

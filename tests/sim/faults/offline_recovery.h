@@ -5,8 +5,8 @@
 
 #pragma once
 
-#include "service/base/prng.h"
-#include "service/base/recovery/recovery_plan.h"
+#include "base/prng.h"
+#include "base/recovery/recovery_plan.h"
 #include "tests/sim/disk/memory_image.h"
 #include "tests/sim/world/sim_node.h"
 

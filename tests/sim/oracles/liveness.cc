@@ -22,7 +22,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/format_level.h"
+#include "base/format_level.h"
 #include "storage/layout/key_codec.h"
 #include "tests/sim/world/sim_cluster.h"
 

@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/log/control_record.h"
-#include "service/base/log/record_image.h"
+#include "base/check.h"
+#include "base/log/control_record.h"
+#include "base/log/record_image.h"
 
 namespace quorum::sim {
 

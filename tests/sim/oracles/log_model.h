@@ -13,9 +13,9 @@
 #include <string>
 #include <vector>
 
-#include "service/base/log/log_start.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/time.h"
+#include "base/log/log_start.h"
+#include "base/log/record_codec.h"
+#include "base/time.h"
 #include "tests/sim/oracles/replica_log.h"
 
 namespace quorum::sim {

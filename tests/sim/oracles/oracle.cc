@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/overloaded.h"
+#include "base/overloaded.h"
 #include "storage/layout/image.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/value_codec.h"

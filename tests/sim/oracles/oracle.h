@@ -44,8 +44,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/recovery/recovery_plan.h"
+#include "base/ids.h"
+#include "base/recovery/recovery_plan.h"
 #include "service/raft/replica.h"
 #include "service/raft/trace.h"
 #include "service/shard/api/peer_messages.h"

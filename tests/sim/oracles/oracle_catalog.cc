@@ -5,9 +5,9 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/format_level.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/overloaded.h"
+#include "base/format_level.h"
+#include "base/log/record_codec.h"
+#include "base/overloaded.h"
 #include "service/controller/catalog/catalog_records.h"
 #include "storage/layout/key_codec.h"
 

@@ -34,9 +34,9 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/cleanup_policy.h"
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
+#include "base/cleanup_policy.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
 #include "service/controller/catalog/catalog.h"
 #include "storage/api/write_set.h"
 #include "tests/sim/disk/memory_image.h"

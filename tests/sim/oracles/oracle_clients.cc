@@ -6,7 +6,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/log/record_codec.h"
+#include "base/log/record_codec.h"
 
 namespace quorum::sim {
 namespace {

@@ -28,11 +28,11 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/log/control_record.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/prng.h"
+#include "base/ids.h"
+#include "base/log/control_record.h"
+#include "base/log/record_batch.h"
+#include "base/log/record_codec.h"
+#include "base/prng.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/sim/clients/conditions.h"
 #include "tests/sim/oracles/oracle.h"

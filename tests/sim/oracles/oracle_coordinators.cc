@@ -6,8 +6,8 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "service/base/check.h"
-#include "service/base/overloaded.h"
+#include "base/check.h"
+#include "base/overloaded.h"
 
 namespace quorum::sim {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
-#include "service/base/log/producer.h"
+#include "base/log/producer.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/rpc/call_error.h"
 

@@ -26,11 +26,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/ids.h"
+#include "base/log/record_codec.h"
 #include "google/rpc/status.pb.h"
 #include "quorum/v1/history.pb.h"
 #include "quorum/v1/key.pb.h"
-#include "service/base/ids.h"
-#include "service/base/log/record_codec.h"
 #include "tests/sim/world/world.h"
 
 namespace quorum::sim {

@@ -5,8 +5,8 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/log/producer.h"
-#include "service/base/log/record_codec.h"
+#include "base/log/producer.h"
+#include "base/log/record_codec.h"
 
 namespace quorum::sim {
 namespace {

@@ -24,8 +24,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/grant.h"
-#include "service/base/ids.h"
+#include "base/grant.h"
+#include "base/ids.h"
 #include "service/lead/effects.h"
 #include "service/lead/events.h"
 #include "tests/sim/world/world.h"

@@ -5,8 +5,8 @@
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/generation.h"
-#include "service/base/log/record_codec.h"
+#include "base/generation.h"
+#include "base/log/record_codec.h"
 #include "tests/sim/oracles/oracle_clients.h"
 
 namespace quorum::sim {

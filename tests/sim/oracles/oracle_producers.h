@@ -34,11 +34,11 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/log/control_record.h"
-#include "service/base/log/producer.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log/control_record.h"
+#include "base/log/producer.h"
+#include "base/log/record_batch.h"
+#include "base/time.h"
 #include "service/shard/api/client_calls.h"
 #include "tests/sim/clients/conditions.h"
 #include "tests/sim/oracles/oracle.h"

@@ -12,8 +12,8 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/generation.h"
-#include "service/base/overloaded.h"
+#include "base/generation.h"
+#include "base/overloaded.h"
 #include "tests/sim/oracles/oracle.h"
 
 namespace quorum::sim {

@@ -32,7 +32,7 @@
 #include <tuple>
 #include <utility>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/raft/replica.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/peer_messages.h"

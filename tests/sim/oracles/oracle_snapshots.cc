@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/digest.h"
-#include "service/base/format_level.h"
-#include "service/base/log/producer.h"
-#include "service/base/overloaded.h"
+#include "base/digest.h"
+#include "base/format_level.h"
+#include "base/log/producer.h"
+#include "base/overloaded.h"
 
 namespace quorum::sim {
 

@@ -25,7 +25,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/cleanup_policy.h"
+#include "base/cleanup_policy.h"
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/shard_config.h"
 #include "storage/api/write_set.h"

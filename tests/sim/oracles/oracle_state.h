@@ -12,11 +12,11 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/cluster/election_state.h"
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
-#include "service/base/log/log_start.h"
-#include "service/base/log/record_batch.h"
+#include "base/cluster/election_state.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
+#include "base/log/log_start.h"
+#include "base/log/record_batch.h"
 #include "tests/sim/oracles/replica_log.h"
 #include "tests/sim/world/event_queue.h"
 

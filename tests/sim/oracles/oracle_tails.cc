@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/log/record_codec.h"
+#include "base/log/record_codec.h"
 
 namespace quorum::sim {
 

@@ -11,8 +11,8 @@
 #include <optional>
 #include <string>
 
+#include "base/ids.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/ids.h"
 #include "tests/sim/oracles/log_model.h"
 #include "tests/sim/world/world.h"
 

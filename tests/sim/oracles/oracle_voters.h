@@ -24,8 +24,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
 #include "service/shard/api/peer_messages.h"
 #include "storage/api/write_set.h"
 #include "tests/sim/oracles/oracle.h"

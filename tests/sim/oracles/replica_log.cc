@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <variant>
 
-#include "service/base/log/control_record.h"
+#include "base/log/control_record.h"
 
 namespace quorum::sim {
 

@@ -13,9 +13,9 @@
 #include <cstddef>
 #include <vector>
 
-#include "service/base/cluster/voter_set.h"
-#include "service/base/ids.h"
-#include "service/base/log/record_batch.h"
+#include "base/cluster/voter_set.h"
+#include "base/ids.h"
+#include "base/log/record_batch.h"
 
 namespace quorum::sim {
 

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::sim {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "tests/sim/world/sim_calls.h"
 
 namespace quorum::sim {

@@ -18,7 +18,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/rpc/peer_calls.h"
 #include "service/rpc/server_call.h"
 #include "tests/sim/world/event_queue.h"

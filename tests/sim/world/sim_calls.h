@@ -18,8 +18,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/prng.h"
+#include "base/ids.h"
+#include "base/prng.h"
 #include "service/rpc/address_book.h"
 #include "service/rpc/peer_calls.h"
 #include "service/rpc/server_call.h"

@@ -7,7 +7,7 @@
 
 #include <cstdint>
 
-#include "service/base/time.h"
+#include "base/time.h"
 #include "tests/sim/world/event_queue.h"
 
 namespace quorum::sim {

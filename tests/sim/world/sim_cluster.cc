@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "service/base/topics/topic_config.h"
+#include "base/topics/topic_config.h"
 #include "service/controller/api/move_reason.h"
 
 namespace quorum::sim {

@@ -20,7 +20,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/prng.h"
+#include "base/prng.h"
 #include "tests/sim/clients/applicants.h"
 #include "tests/sim/clients/getters.h"
 #include "tests/sim/clients/growers.h"

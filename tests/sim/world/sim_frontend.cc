@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/frontend/keys/commit_service.h"
 #include "service/frontend/keys/history_service.h"
 #include "service/frontend/keys/key_service.h"

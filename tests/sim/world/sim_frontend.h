@@ -14,8 +14,8 @@
 #include <string>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/prng.h"
+#include "base/ids.h"
+#include "base/prng.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/keys/table/tenants.h"
 #include "service/frontend/lead/lead_driver.h"

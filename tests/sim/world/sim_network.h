@@ -23,8 +23,8 @@
 #include <utility>
 #include <variant>
 
-#include "service/base/ids.h"
-#include "service/base/prng.h"
+#include "base/ids.h"
+#include "base/prng.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/rpc/address_book.h"
 #include "service/shard/api/peer_messages.h"

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/format_level.h"
+#include "base/check.h"
+#include "base/format_level.h"
 
 namespace quorum::sim {
 namespace {

@@ -11,8 +11,8 @@
 #include <algorithm>
 #include <chrono>
 
-#include "service/base/check.h"
-#include "service/base/prng.h"
+#include "base/check.h"
+#include "base/prng.h"
 
 namespace quorum::sim {
 namespace {

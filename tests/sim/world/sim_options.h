@@ -17,8 +17,8 @@
 #include <optional>
 #include <string>
 
-#include "service/base/prng.h"
-#include "service/base/time.h"
+#include "base/prng.h"
+#include "base/time.h"
 #include "service/lead/values.h"
 #include "service/raft/config.h"
 #include "service/shard/api/shard_config.h"

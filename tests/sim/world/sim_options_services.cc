@@ -4,8 +4,8 @@
 #include <chrono>
 #include <cstddef>
 
-#include "service/base/lead_settings.h"
-#include "service/base/prng.h"
+#include "base/lead_settings.h"
+#include "base/prng.h"
 #include "tests/sim/world/sim_options.h"
 
 namespace quorum::sim {

@@ -11,8 +11,8 @@
 #include <memory>
 #include <utility>
 
-#include "service/base/prng.h"
-#include "service/base/time.h"
+#include "base/prng.h"
+#include "base/time.h"
 #include "service/rpc/scheduler.h"
 #include "tests/sim/world/event_queue.h"
 #include "tests/sim/world/sim_clock.h"

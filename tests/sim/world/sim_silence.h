@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <map>
 
-#include "service/base/prng.h"
+#include "base/prng.h"
 #include "service/shard/shared/silence_detector.h"
 
 namespace quorum::sim {

@@ -13,7 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::sim {
 namespace {

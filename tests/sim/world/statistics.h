@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/time.h"
+#include "base/time.h"
 
 namespace quorum::sim {
 

@@ -12,7 +12,7 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/raft/trace.h"
 #include "tests/sim/world/event_queue.h"
 

@@ -21,7 +21,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/check.h"
+#include "base/check.h"
 #include "storage/directory/data_directory.h"
 #include "tests/storage/rocksdb/store_harness.h"
 

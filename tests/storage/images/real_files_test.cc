@@ -12,10 +12,10 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "base/digest.h"
+#include "base/format_level.h"
+#include "base/log/record_codec.h"
 #include "gtest/gtest.h"
-#include "service/base/digest.h"
-#include "service/base/format_level.h"
-#include "service/base/log/record_codec.h"
 #include "storage/directory/read_only_store.h"
 #include "storage/rocksdb/rocks_engine.h"
 #include "storage/rocksdb/rocks_store.h"

@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/log/control_record.h"
-#include "service/base/log/producer.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/wire.h"
+#include "base/log/control_record.h"
+#include "base/log/producer.h"
+#include "base/log/record_batch.h"
+#include "base/wire.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/producer_codec.h"
 #include "storage/layout/recover.h"

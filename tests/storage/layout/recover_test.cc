@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "absl/strings/string_view.h"
-#include "service/base/crc32c.h"
+#include "base/crc32c.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/starts_codec.h"
 #include "storage/layout/value_codec.h"

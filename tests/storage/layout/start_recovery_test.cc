@@ -7,10 +7,10 @@
 #include <string>
 #include <utility>
 
+#include "base/format_level.h"
+#include "base/log/control_record.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "service/base/format_level.h"
-#include "service/base/log/control_record.h"
 #include "storage/layout/dump.h"
 #include "storage/layout/key_codec.h"
 #include "storage/layout/read_batches.h"

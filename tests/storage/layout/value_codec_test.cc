@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-#include "service/base/crc32c.h"
+#include "base/crc32c.h"
 #include "tests/storage/store_fixtures.h"
 
 namespace quorum::storage {

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "service/base/plant_testing.h"
+#include "base/plant_testing.h"
 #include "tests/sim/disk/memory_disk.h"
 #include "tests/storage/start_fixtures.h"
 #include "tests/storage/store_fixtures.h"

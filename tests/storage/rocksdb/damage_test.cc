@@ -14,8 +14,8 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/log/producer.h"
-#include "service/base/prng.h"
+#include "base/log/producer.h"
+#include "base/prng.h"
 #include "storage/layout/dump.h"
 #include "tests/storage/rocksdb/store_harness.h"
 

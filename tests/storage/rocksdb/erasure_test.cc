@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "service/base/digest.h"
+#include "base/digest.h"
 #include "storage/api/log_writer.h"
 #include "tests/storage/rocksdb/store_harness.h"
 #include "tests/storage/start_fixtures.h"

@@ -8,8 +8,8 @@
 #include <memory>
 #include <string>
 
-#include "service/base/crc32c.h"
-#include "service/base/prng.h"
+#include "base/crc32c.h"
+#include "base/prng.h"
 #include "tests/storage/rocksdb/store_harness.h"
 
 namespace quorum::storage {

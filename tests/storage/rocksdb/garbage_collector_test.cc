@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "absl/strings/match.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "tests/storage/rocksdb/store_harness.h"
 #include "tests/storage/start_fixtures.h"
 

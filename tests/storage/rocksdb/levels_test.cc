@@ -16,8 +16,8 @@
 #include <string>
 #include <vector>
 
-#include "service/base/log/control_record.h"
-#include "service/base/prng.h"
+#include "base/log/control_record.h"
+#include "base/prng.h"
 #include "storage/layout/dump.h"
 #include "storage/layout/key_codec.h"
 #include "storage/rocksdb/rocks_database.h"

@@ -6,7 +6,7 @@
 #include <iterator>
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::storage {
 namespace {

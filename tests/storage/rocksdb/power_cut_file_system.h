@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "service/base/mutex.h"
-#include "service/base/prng.h"
+#include "base/mutex.h"
+#include "base/prng.h"
 
 namespace quorum::storage {
 

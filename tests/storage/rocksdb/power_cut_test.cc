@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "absl/strings/numbers.h"
-#include "service/base/check.h"
-#include "service/base/mutex.h"
-#include "service/base/prng.h"
+#include "base/check.h"
+#include "base/mutex.h"
+#include "base/prng.h"
 #include "tests/storage/rocksdb/power_cut_file_system.h"
 #include "tests/storage/rocksdb/store_harness.h"
 

@@ -13,9 +13,9 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/check.h"
-#include "service/base/crc32c.h"
-#include "service/base/prng.h"
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "base/prng.h"
 #include "storage/rocksdb/torn_tail.h"
 #include "tests/storage/rocksdb/store_harness.h"
 

@@ -9,8 +9,8 @@
 #include <thread>
 #include <vector>
 
-#include "service/base/cluster/known_starts.h"
-#include "service/base/mutex.h"
+#include "base/cluster/known_starts.h"
+#include "base/mutex.h"
 #include "storage/layout/dump.h"
 #include "storage/rocksdb/rocks_engine.h"
 #include "tests/sim/disk/memory_image.h"

@@ -13,11 +13,11 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/check.h"
-#include "service/base/crc32c.h"
-#include "service/base/little_endian.h"
-#include "service/base/mutex.h"
-#include "service/base/wire.h"
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "base/little_endian.h"
+#include "base/mutex.h"
+#include "base/wire.h"
 #include "storage/layout/read_batches.h"
 
 namespace quorum::storage {

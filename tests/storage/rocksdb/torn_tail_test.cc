@@ -10,7 +10,7 @@
 #include <memory>
 #include <string>
 
-#include "service/base/prng.h"
+#include "base/prng.h"
 #include "storage/rocksdb/write_mark.h"
 #include "tests/storage/rocksdb/store_harness.h"
 

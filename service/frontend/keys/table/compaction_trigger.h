@@ -19,8 +19,8 @@
 #include <memory>
 #include <utility>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/frontend/read/partition_tail.h"
 #include "service/frontend/routing/client_parts.h"
 

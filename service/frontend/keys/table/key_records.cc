@@ -9,10 +9,10 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "base/log/record_check.h"
+#include "base/text/shown.h"
+#include "base/wire.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/log/record_check.h"
-#include "service/base/text/shown.h"
-#include "service/base/wire.h"
 #include "service/frontend/read/reading.h"
 #include "service/rpc/call_deadline.h"
 

@@ -15,12 +15,12 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
+#include "base/ids.h"
+#include "base/log/record_codec.h"
+#include "base/log/record_image.h"
+#include "base/time.h"
 #include "quorum/v1/key.pb.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/ids.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/log/record_image.h"
-#include "service/base/time.h"
 #include "service/rpc/call_error.h"
 
 namespace quorum::transport {

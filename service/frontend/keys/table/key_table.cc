@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/strings/match.h"
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/read/tail_codec.h"
 

@@ -15,10 +15,10 @@
 #include <utility>
 
 #include "absl/strings/string_view.h"
-#include "service/base/ids.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/log/record_image.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log/record_batch.h"
+#include "base/log/record_image.h"
+#include "base/time.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/keys/table/leases.h"
 #include "service/frontend/keys/table/tenants.h"
@@ -63,7 +63,7 @@ class KeyTable {
 
   // Where the next refresh begins; absent if the table must be loaded.
   std::optional<OffsetAndEpoch> position;
-  // That of the replica whose records it has (service/base/generation.h).
+  // That of the replica whose records it has (base/generation.h).
   std::optional<int64_t> generation;
 
  private:

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/generation.h"
+#include "base/generation.h"
 #include "service/frontend/keys/table/compaction_trigger.h"
 #include "service/frontend/routing/routed_call.h"
 

@@ -32,9 +32,9 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/keys/table/table_memory.h"
 #include "service/frontend/keys/table/table_refresh.h"

@@ -11,7 +11,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "service/base/key_hash.h"
+#include "base/key_hash.h"
 
 namespace quorum::transport {
 namespace {

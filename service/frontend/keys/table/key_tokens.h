@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "service/base/ids.h"
+#include "base/ids.h"
 
 namespace quorum::transport {
 

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/key_hash.h"
-#include "service/base/plant.h"
+#include "base/key_hash.h"
+#include "base/plant.h"
 #include "service/frontend/read/list_offsets.h"
 #include "service/frontend/routing/await_catalog.h"
 #include "service/frontend/routing/leader_watermark.h"

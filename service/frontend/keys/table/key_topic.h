@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "base/format_level.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/format_level.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/keys/table/key_tokens.h"
 #include "service/frontend/routing/call_options.h"

@@ -15,9 +15,9 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/log/record_image.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log/record_image.h"
+#include "base/time.h"
 
 namespace quorum::transport {
 

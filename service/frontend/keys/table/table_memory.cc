@@ -4,7 +4,7 @@
 #include <tuple>
 #include <utility>
 
-#include "service/base/check.h"
+#include "base/check.h"
 
 namespace quorum::transport {
 namespace {

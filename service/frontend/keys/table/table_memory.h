@@ -26,8 +26,8 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/rpc/key_stats.h"
 
 namespace quorum::transport {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "service/base/generation.h"
-#include "service/base/plant.h"
+#include "base/generation.h"
+#include "base/plant.h"
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/tail_codec.h"
 

@@ -19,8 +19,8 @@
 #include <string>
 #include <utility>
 
-#include "service/base/ids.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/time.h"
 #include "service/frontend/keys/table/key_scan.h"
 #include "service/frontend/keys/table/key_table.h"
 #include "service/frontend/read/partition_tail.h"

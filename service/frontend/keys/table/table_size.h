@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "absl/strings/string_view.h"
-#include "service/base/log/record_image.h"
+#include "base/log/record_image.h"
 #include "service/frontend/keys/table/key_table.h"
 #include "service/frontend/keys/table/tenants.h"
 

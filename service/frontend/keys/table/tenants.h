@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "service/base/key_hash.h"
+#include "base/key_hash.h"
 
 namespace quorum::transport {
 

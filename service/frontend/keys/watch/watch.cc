@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 #include "service/frontend/keys/table/key_topic.h"
 #include "service/frontend/keys/watch/watch_sources.h"
 #include "service/frontend/read/reading.h"

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <chrono>
 
-#include "service/base/generation.h"
-#include "service/base/plant.h"
+#include "base/generation.h"
+#include "base/plant.h"
 #include "service/frontend/keys/table/key_tables.h"
 #include "service/frontend/keys/table/table_refresh.h"
 #include "service/frontend/read/tail_codec.h"

@@ -30,7 +30,7 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/frontend/keys/table/key_tokens.h"
 #include "service/frontend/keys/watch/watch_pieces.h"

@@ -16,8 +16,8 @@
 #include <string>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
+#include "base/ids.h"
+#include "base/mutex.h"
 #include "service/frontend/routing/client_parts.h"
 
 namespace quorum::transport {

@@ -3,8 +3,8 @@
 #include <string>
 #include <utility>
 
+#include "base/wire.h"
 #include "quorum/v1/key.pb.h"
-#include "service/base/wire.h"
 
 namespace quorum::transport {
 

@@ -10,8 +10,8 @@
 #include <optional>
 #include <vector>
 
+#include "base/ids.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/ids.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/keys/watch/watch_memory.h"
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/check.h"
+#include "base/generation.h"
+#include "base/plant.h"
 #include "quorum/v1/key.pb.h"
-#include "service/base/check.h"
-#include "service/base/generation.h"
-#include "service/base/plant.h"
 
 namespace quorum::transport {
 namespace {

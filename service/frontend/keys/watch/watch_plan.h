@@ -17,7 +17,7 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/ids.h"
+#include "base/ids.h"
 #include "service/frontend/keys/table/key_tokens.h"
 #include "service/frontend/keys/watch/watch_pieces.h"
 

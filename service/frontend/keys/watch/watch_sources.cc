@@ -4,8 +4,8 @@
 
 #include <utility>
 
-#include "service/base/check.h"
-#include "service/base/plant.h"
+#include "base/check.h"
+#include "base/plant.h"
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/tail_codec.h"
 

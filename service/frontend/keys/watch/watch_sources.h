@@ -23,7 +23,7 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/mutex.h"
+#include "base/mutex.h"
 #include "service/frontend/keys/table/key_page.h"
 #include "service/frontend/keys/table/key_tables.h"
 #include "service/frontend/keys/watch/watch_plan.h"

@@ -13,8 +13,8 @@
 #include <string>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
+#include "base/ids.h"
+#include "base/mutex.h"
 #include "service/frontend/keys/watch/watch_feed.h"
 #include "service/frontend/keys/watch/watch_memory.h"
 #include "service/rpc/key_stats.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/frontend/keys/table/key_records.h"
 
 namespace quorum::transport {

@@ -25,9 +25,9 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/time.h"
 #include "service/frontend/keys/table/key_tables.h"
 #include "service/frontend/keys/write/turns.h"
 #include "service/rpc/key_stats.h"

@@ -2,7 +2,7 @@
 
 #include <iterator>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 
 namespace quorum::transport {
 namespace {

@@ -32,10 +32,10 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/ids.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/mutex.h"
-#include "service/base/time.h"
+#include "base/ids.h"
+#include "base/log/record_batch.h"
+#include "base/mutex.h"
+#include "base/time.h"
 
 namespace quorum::transport {
 

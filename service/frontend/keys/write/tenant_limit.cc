@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "service/base/text/shown.h"
+#include "base/text/shown.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/keys/table/tenants.h"
 

@@ -6,7 +6,7 @@
 #include <tuple>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/routing/partition_lookup.h"
 

@@ -6,10 +6,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "service/base/check.h"
-#include "service/base/log/control_record.h"
-#include "service/base/plant.h"
-#include "service/base/text/shown.h"
+#include "base/check.h"
+#include "base/log/control_record.h"
+#include "base/plant.h"
+#include "base/text/shown.h"
 #include "service/frontend/write/wire_records.h"
 #include "service/rpc/call_deadline.h"
 

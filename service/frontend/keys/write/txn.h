@@ -14,9 +14,9 @@
 #include <variant>
 #include <vector>
 
+#include "base/grant.h"
+#include "base/log/record_batch.h"
 #include "quorum/v1/key.pb.h"
-#include "service/base/grant.h"
-#include "service/base/log/record_batch.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/keys/table/key_table.h"
 #include "service/frontend/routing/client_parts.h"

@@ -8,7 +8,7 @@
 #include <variant>
 #include <vector>
 
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/frontend/keys/table/table_read.h"
 #include "service/frontend/keys/write/tenant_limit.h"
 #include "service/frontend/routing/leader_watermark.h"

@@ -5,7 +5,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/frontend/keys/table/key_topic.h"
 #include "service/frontend/keys/write/txn_attempt.h"
 #include "service/frontend/routing/forward_call.h"

@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/plant.h"
+#include "base/topics/topic_config.h"
 #include "quorum/v1/history.pb.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/plant.h"
-#include "service/base/topics/topic_config.h"
 #include "service/frontend/keys/table/table_size.h"
 #include "service/rpc/call_deadline.h"
 #include "tests/service/frontend/keys/key_cluster.h"

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/prng.h"
+#include "base/prng.h"
 #include "service/frontend/routing/fair_workers.h"
 #include "tests/service/frontend/keys/key_cluster.h"
 

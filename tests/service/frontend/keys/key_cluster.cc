@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/plant_testing.h"
+#include "base/check.h"
+#include "base/plant_testing.h"
 #include "service/rpc/call_error.h"
 
 namespace quorum::sim {

@@ -13,9 +13,9 @@
 #include <string>
 #include <vector>
 
+#include "base/plant.h"
 #include "quorum/v1/commit.pb.h"
 #include "quorum/v1/key.pb.h"
-#include "service/base/plant.h"
 #include "service/rpc/peer_calls.h"
 #include "tests/sim/world/sim_cluster.h"
 

@@ -7,8 +7,8 @@
 #include <map>
 #include <string>
 
+#include "base/plant_testing.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/plant_testing.h"
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/keys/key_cluster.h"
 

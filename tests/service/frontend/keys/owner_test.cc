@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/log/control_record.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/log/control_record.h"
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/keys/key_cluster.h"
 #include "tests/sim/oracles/oracle_clients.h"

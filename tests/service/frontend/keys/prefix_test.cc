@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/key_hash.h"
 #include "quorum/v1/history.pb.h"
 #include "quorum/v1/log.pb.h"
-#include "service/base/key_hash.h"
 #include "tests/service/frontend/keys/key_cluster.h"
 
 namespace quorum::sim {

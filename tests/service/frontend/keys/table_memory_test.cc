@@ -8,7 +8,7 @@
 #include <map>
 #include <vector>
 
-#include "service/base/prng.h"
+#include "base/prng.h"
 
 namespace quorum::transport {
 namespace {

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/plant.h"
+#include "base/plant.h"
 #include "service/frontend/keys/table/table_size.h"
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/keys/key_cluster.h"

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
+#include "base/check.h"
 #include "service/frontend/keys/watch/watch_sources.h"
 #include "service/frontend/keys/write/txn_flow.h"
 #include "service/frontend/read/tail_codec.h"

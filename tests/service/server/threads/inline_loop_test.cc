@@ -8,7 +8,7 @@
 #include <thread>
 #include <vector>
 
-#include "service/base/turns/borrower.h"
+#include "base/turns/borrower.h"
 #include "service/server/process/loop_thread.h"
 
 namespace quorum::server {

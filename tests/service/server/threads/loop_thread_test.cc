@@ -4,7 +4,7 @@
 
 #include <atomic>
 
-#include "service/base/system_clock.h"
+#include "base/system_clock.h"
 
 namespace quorum::server {
 namespace {

@@ -10,8 +10,8 @@
 #include <set>
 #include <utility>
 
-#include "service/base/cluster/known_starts.h"
-#include "service/base/system_clock.h"
+#include "base/cluster/known_starts.h"
+#include "base/system_clock.h"
 #include "service/server/process/loop_thread.h"
 #include "tests/sim/disk/memory_disk.h"
 

@@ -21,7 +21,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/prng.h"
+#include "base/prng.h"
 #include "service/shard/peers/follower_session.h"
 #include "service/shard/peers/leader_session.h"
 #include "tests/service/shard/shard_fixtures.h"

@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <map>
 
+#include "base/mailbox.h"
+#include "base/plant_testing.h"
 #include "gtest/gtest.h"
-#include "service/base/mailbox.h"
-#include "service/base/plant_testing.h"
 #include "service/shard/peers/read_rounds.h"
 #include "service/shard/peers/session_tables.h"
 #include "service/shard/shared/peer_windows.h"

@@ -6,8 +6,8 @@
 #include <optional>
 #include <utility>
 
-#include "service/base/digest.h"
-#include "service/base/generation.h"
+#include "base/digest.h"
+#include "base/generation.h"
 #include "service/shard/state/agenda.h"
 #include "tests/service/shard/part_world.h"
 #include "tests/service/shard/shard_fixtures.h"

@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "service/base/prng.h"
+#include "base/prng.h"
 #include "tests/service/shard/shard_fixtures.h"
 
 namespace quorum::shard {

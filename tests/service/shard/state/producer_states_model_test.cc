@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "service/base/prng.h"
+#include "base/prng.h"
 #include "service/shard/state/producer_states.h"
 
 namespace quorum::shard {

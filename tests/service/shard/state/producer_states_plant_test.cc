@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "service/base/plant_testing.h"
+#include "base/plant_testing.h"
 #include "service/shard/state/producer_states.h"
 
 namespace quorum::shard {

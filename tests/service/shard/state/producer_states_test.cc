@@ -13,7 +13,7 @@
 #include <string>
 #include <utility>
 
-#include "service/base/generation.h"
+#include "base/generation.h"
 
 namespace quorum::shard {
 namespace {

@@ -6,7 +6,7 @@
 
 #include <cstdint>
 
-#include "service/base/generation.h"
+#include "base/generation.h"
 
 namespace quorum::shard {
 namespace {

@@ -19,16 +19,16 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/access/static_token.h"
+#include "base/access/table.h"
+#include "base/check.h"
+#include "base/digest.h"
+#include "base/plant.h"
+#include "base/plant_testing.h"
 #include "quorum/v1/admin.pb.h"
 #include "quorum/v1/commit.pb.h"
 #include "quorum/v1/key.pb.h"
 #include "quorum/v1/log.pb.h"
-#include "service/access/static_token.h"
-#include "service/access/table.h"
-#include "service/base/check.h"
-#include "service/base/digest.h"
-#include "service/base/plant.h"
-#include "service/base/plant_testing.h"
 #include "service/rpc/dispatch/service.h"
 #include "service/rpc/messages.h"
 #include "service/rpc/peer_calls.h"
@@ -36,7 +36,7 @@
 #include "service/transport/authorizer/call_authorizer.h"
 #include "service/transport/authorizer/guarded_call.h"
 #include "service/transport/authorizer/quota_ledger.h"
-#include "tests/service/access/signer.h"
+#include "tests/base/access/signer.h"
 
 namespace quorum::transport {
 namespace {

@@ -16,11 +16,11 @@
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "service/base/cluster/known_address.h"
-#include "service/base/ids.h"
-#include "service/base/mutex.h"
-#include "service/base/overloaded.h"
-#include "service/base/time.h"
+#include "base/cluster/known_address.h"
+#include "base/ids.h"
+#include "base/mutex.h"
+#include "base/overloaded.h"
+#include "base/time.h"
 #include "service/controller/api/catalog_api.h"
 #include "service/shard/api/shard_api.h"
 

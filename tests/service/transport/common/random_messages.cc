@@ -7,10 +7,10 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "service/base/digest.h"
-#include "service/base/log/record_codec.h"
-#include "service/base/overloaded.h"
-#include "service/base/wire.h"
+#include "base/digest.h"
+#include "base/log/record_codec.h"
+#include "base/overloaded.h"
+#include "base/wire.h"
 
 namespace quorum::transport {
 namespace {

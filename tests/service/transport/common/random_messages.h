@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <string>
 
-#include "service/base/ids.h"
-#include "service/base/log/record_batch.h"
-#include "service/base/prng.h"
+#include "base/ids.h"
+#include "base/log/record_batch.h"
+#include "base/prng.h"
 #include "service/rpc/receiver.h"
 #include "service/shard/api/peer_messages.h"
 

@@ -15,8 +15,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/prng.h"
 #include "quorum/v1/node.pb.h"
-#include "service/base/prng.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/messages.h"
 #include "service/transport/runtime/forward_methods.h"

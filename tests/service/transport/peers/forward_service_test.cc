@@ -15,11 +15,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/format_level.h"
+#include "base/prng.h"
+#include "base/system_clock.h"
 #include "quorum/v1/key.pb.h"
 #include "quorum/v1/node.grpc.pb.h"
-#include "service/base/format_level.h"
-#include "service/base/prng.h"
-#include "service/base/system_clock.h"
 #include "service/transport/listener/grpc_server.h"
 #include "service/transport/runtime/forward_methods.h"
 #include "service/transport/runtime/grpc_peers.h"

@@ -8,10 +8,10 @@
 #include <optional>
 #include <set>
 
+#include "base/ids.h"
+#include "base/system_clock.h"
+#include "base/time.h"
 #include "quorum/v1/node.pb.h"
-#include "service/base/ids.h"
-#include "service/base/system_clock.h"
-#include "service/base/time.h"
 #include "service/transport/peers/margin_report.h"
 
 namespace quorum::transport {

@@ -18,9 +18,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/cluster/known_starts.h"
 #include "quorum/v1/observer.grpc.pb.h"
 #include "quorum/v1/voter.grpc.pb.h"
-#include "service/base/cluster/known_starts.h"
 #include "service/rpc/address_book.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/founding.h"

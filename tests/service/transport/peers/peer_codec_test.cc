@@ -12,11 +12,11 @@
 #include <variant>
 #include <vector>
 
+#include "base/digest.h"
+#include "base/overloaded.h"
+#include "base/prng.h"
 #include "quorum/v1/observer.pb.h"
 #include "quorum/v1/voter.pb.h"
-#include "service/base/digest.h"
-#include "service/base/overloaded.h"
-#include "service/base/prng.h"
 #include "service/shard/api/shard_api.h"
 #include "service/transport/peers/answer_codec.h"
 #include "service/transport/peers/error_code.h"

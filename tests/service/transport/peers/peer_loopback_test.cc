@@ -15,10 +15,10 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "base/digest.h"
+#include "base/prng.h"
 #include "quorum/v1/observer.grpc.pb.h"
 #include "quorum/v1/voter.grpc.pb.h"
-#include "service/base/digest.h"
-#include "service/base/prng.h"
 #include "service/rpc/address_book.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/leader_hints.h"

@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "service/base/check.h"
-#include "service/base/prng.h"
+#include "base/check.h"
+#include "base/prng.h"
 #include "service/rpc/address_book.h"
 #include "service/transport/peers/grpc_peer_transport.h"
 #include "service/transport/runtime/peer_channels.h"
