@@ -25,8 +25,7 @@ esac
 
 [[ -e .git ]] || die "lint asks git for the files and their history, so it needs a clone"
 use_bazel
-# lint has a newer clang-format, which format must hide.
-use lint format python
+use lint python
 
 # Prints the files that match the patterns, separated by NUL. These are all files that git tracks,
 # and new ones that it does not ignore.

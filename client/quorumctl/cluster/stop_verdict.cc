@@ -77,8 +77,9 @@ bool LedNeeds(int32_t self, const PartitionQuorum& quorum, const PeerStopStates&
 bool AlwaysNeeds(int32_t self, const PartitionQuorum& quorum) {
   const auto& assigned = quorum.target_replicas();
   return assigned.size() < kSurvivableReplicas &&
-         std::any_of(assigned.begin(), assigned.end(),
-                     [self](const v1::ReplicaName& replica) { return replica.node_id() == self; });
+         std::any_of(
+             assigned.begin(), assigned.end(),
+             [self](const v1::ReplicaName& replica) { return replica.node_id() == self; });
 }
 
 bool AllNodesStop(const ClusterDescription& cluster, const PeerStopView& around) {

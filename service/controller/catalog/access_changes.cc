@@ -109,7 +109,7 @@ class AccessBatch {
 
   // Returns the number of entries of this kind afterwards.
   template <typename Entry>
-  size_t AddNamed(const std::map<std::string, Entry>& present, std::string Entry::*name,
+  size_t AddNamed(const std::map<std::string, Entry>& present, std::string Entry::* name,
                   const std::vector<Entry>& puts, const std::vector<std::string>& deletes) {
     size_t count = present.size();
     for (const std::string& deleted : deletes) {

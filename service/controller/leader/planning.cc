@@ -98,7 +98,7 @@ void Planning::NoteMoves() {
 }
 
 // `running` stays true until the change has ended in any way.
-void Planning::Submit(ChangeRequest request, bool LeaderEpoch::*running) {
+void Planning::Submit(ChangeRequest request, bool LeaderEpoch::* running) {
   leader_epoch_.*running = true;
   add_change_(std::move(request), loop_.InNextRound([this, running](const ControllerResult&) {
     leader_epoch_.*running = false;

@@ -80,7 +80,7 @@ class Planning : CatalogUser {
   Survey TakeSurvey() const;
   void DiscountSharedSilence();
   void NoteMoves();
-  void Submit(ChangeRequest request, bool LeaderEpoch::*running);
+  void Submit(ChangeRequest request, bool LeaderEpoch::* running);
   void SettleIfDue();
   void RearrangeIfDue();
 

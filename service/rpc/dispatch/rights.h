@@ -46,7 +46,7 @@ struct Rights {
   };
 
   template <typename Value>
-  constexpr Rights With(Value Rights::*member, Value value) const {
+  constexpr Rights With(Value Rights::* member, Value value) const {
     Rights rights = *this;
     rights.*member = value;
     return rights;

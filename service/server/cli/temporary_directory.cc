@@ -26,7 +26,7 @@ constexpr char kTemporaryPrefix[] = "quorumd-dev-temporary-";
 int HoldDirectory(const std::string& path) {
   const int held = open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
   if (held < 0) return -1;
-  struct stat status {};
+  struct stat status{};
   if (fstat(held, &status) == 0 && status.st_uid == geteuid() &&
       flock(held, LOCK_EX | LOCK_NB) == 0) {
     return held;

@@ -119,20 +119,20 @@ void Appends::TellHolder(const HostedReplica& hosted, const std::string& name, M
   const ProducerStates& producers = hosted.log.derived.producers();
   // A refusal without a reason: it waits for the ReadIndex round, and no metric counts it.
   Judged judged = JudgedAt(hosted, producers.HolderRestsOn(name), AppendRefusal::kNone);
-  judged.token =
-      Await(hosted.id, name.size(), deadline, std::nullopt,
-            [holder = producers.HolderOf(name, judged.epoch),
-             done = std::move(done)](const AppendResult& told) {
-              BindingResult result = Unbound(told.error);
-              result.cause = told.cause;
-              result.hint = told.hint;
-              if (told.outcome == AppendResult::Outcome::kUnknown) {
-                result.error = raft::RaftError::kRequestTimedOut;
-              } else if (told.error == raft::RaftError::kNone) {
-                result.report = BindingReport{BindingReport::Outcome::kFound, holder, Offset(0)};
-              }
-              done(result);
-            });
+  judged.token = Await(hosted.id, name.size(), deadline, std::nullopt,
+                       [holder = producers.HolderOf(name, judged.epoch),
+                        done = std::move(done)](const AppendResult& told) {
+                         BindingResult result = Unbound(told.error);
+                         result.cause = told.cause;
+                         result.hint = told.hint;
+                         if (told.outcome == AppendResult::Outcome::kUnknown) {
+                           result.error = raft::RaftError::kRequestTimedOut;
+                         } else if (told.error == raft::RaftError::kNone) {
+                           result.report =
+                               BindingReport{BindingReport::Outcome::kFound, holder, Offset(0)};
+                         }
+                         done(result);
+                       });
   Add(hosted, std::move(judged));
 }
 

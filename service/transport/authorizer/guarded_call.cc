@@ -129,7 +129,9 @@ void GuardedCall::OnStop() {
 
 void GuardedCall::OnDone() {
   // The thread that has begun the last operation may still hold the lock.
-  { MutexLock lock(&mutex_); }
+  {
+    MutexLock lock(&mutex_);
+  }
   if (round_ != nullptr) round_->Remove(this);
   if (handler_ != nullptr) handler_->OnDone();
 }

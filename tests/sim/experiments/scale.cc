@@ -112,7 +112,7 @@ void RunScale(const ScalePlan& plan, std::ostream& out) {
   row("---", [](Counts) { return "---"; });
   row("founding: catalog, KiB",
       [](Counts c) { return ShowSpread(c.founding.catalog_bytes, 1024); });
-  const auto rows = [&](const std::string& name, PhaseCounts ScaleCounts::*phase) {
+  const auto rows = [&](const std::string& name, PhaseCounts ScaleCounts::* phase) {
     row(name + ": calls a second",
         [=](Counts c) { return ShowSpread((c.*phase).calls_per_second); });
     row(name + ": connections", [=](Counts c) { return ShowSpread((c.*phase).connections); });

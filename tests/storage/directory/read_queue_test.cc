@@ -33,8 +33,7 @@ class ReadQueueTest : public testing::Test {
   }
 
   bool Post(Rank rank, char name, size_t waiting_max = 100) {
-    return queue_.Post(
-        {rank}, [this, name] { order_ += name; }, waiting_max);
+    return queue_.Post({rank}, [this, name] { order_ += name; }, waiting_max);
   }
   void Finish() {
     released_.set_value();

@@ -249,8 +249,7 @@ TEST(StampSlotsTest, TheLowestFreeSlotCountsUpUntilItNeedsANewId) {
 
 TEST(StampSlotsTest, WaitersKeepTheirOrderAndDelayNoOtherKind) {
   int64_t ids = 0;
-  Slots slots(
-      2, [&ids](int64_t) { return ids++; }, [](TopicId) { return true; });
+  Slots slots(2, [&ids](int64_t) { return ids++; }, [](TopicId) { return true; });
   const PartitionId id{TopicId(2), 0};
   std::string served;
   std::vector<Slots::Offer> offers;
@@ -303,8 +302,7 @@ TEST(StampSlotsTest, AnAnswerFreesTheWritesThatLackAnIdAndATimeoutDoesNot) {
 
 TEST(StampSlotsTest, OnlyTwoAnswersHalfASecondApartFreeAWaiter) {
   int64_t ids = 0;
-  Slots slots(
-      1, [&ids](int64_t) { return ids++; }, [](TopicId) { return true; });
+  Slots slots(1, [&ids](int64_t) { return ids++; }, [](TopicId) { return true; });
   const PartitionId id{TopicId(2), 0};
   Slots::Taken held = slots.Take(id, Slots::kPlain, MonoTime(), {}).taken.value();
   ASSERT_TRUE(slots.Take(id, Slots::kThrottled, MonoTime(), {}).taken.has_value());

@@ -76,10 +76,9 @@ class KeyCluster {
   std::shared_ptr<const Answer<Response>> Send(int node, const Request& request,
                                                Duration timeout = std::chrono::seconds(10)) {
     const auto answer = std::make_shared<Answer<Response>>();
-    transport::CallUnary<Response>(*world().calls.Dial(NodeId(node)), "", request, timeout,
-                                   [answer](const grpc::Status& status, Response response) {
-                                     *answer = {status, response};
-                                   });
+    transport::CallUnary<Response>(
+        *world().calls.Dial(NodeId(node)), "", request, timeout,
+        [answer](const grpc::Status& status, Response response) { *answer = {status, response}; });
     return answer;
   }
   template <typename Response>
