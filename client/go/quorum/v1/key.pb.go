@@ -12,6 +12,7 @@ package quorumv1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	anypb "google.golang.org/protobuf/types/known/anypb"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
@@ -1388,6 +1389,98 @@ func (x *TxnResponse) GetTopicId() uint64 {
 	return 0
 }
 
+// Independent operations on keys.
+type BatchRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// From 1 to 128.
+	Operations    []*BatchRequest_Operation `protobuf:"bytes,1,rep,name=operations,proto3" json:"operations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchRequest) Reset() {
+	*x = BatchRequest{}
+	mi := &file_quorum_v1_key_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchRequest) ProtoMessage() {}
+
+func (x *BatchRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_key_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchRequest.ProtoReflect.Descriptor instead.
+func (*BatchRequest) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *BatchRequest) GetOperations() []*BatchRequest_Operation {
+	if x != nil {
+		return x.Operations
+	}
+	return nil
+}
+
+// The results of a batch that have become ready together.
+type BatchResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In no order. Each operation gets one result in the whole stream. A message stays below 4 MiB.
+	Results       []*BatchResponse_Result `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchResponse) Reset() {
+	*x = BatchResponse{}
+	mi := &file_quorum_v1_key_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchResponse) ProtoMessage() {}
+
+func (x *BatchResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_key_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
+func (*BatchResponse) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *BatchResponse) GetResults() []*BatchResponse_Result {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
 // Asks for one page of entries.
 type ListRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1437,7 +1530,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_quorum_v1_key_proto_msgTypes[9]
+	mi := &file_quorum_v1_key_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1449,7 +1542,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[9]
+	mi := &file_quorum_v1_key_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1462,7 +1555,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_key_proto_rawDescGZIP(), []int{9}
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListRequest) GetTopic() string {
@@ -1620,7 +1713,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_quorum_v1_key_proto_msgTypes[10]
+	mi := &file_quorum_v1_key_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1632,7 +1725,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[10]
+	mi := &file_quorum_v1_key_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1645,7 +1738,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_key_proto_rawDescGZIP(), []int{10}
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListResponse) GetEntries() []*KeyEntry {
@@ -1725,7 +1818,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_quorum_v1_key_proto_msgTypes[11]
+	mi := &file_quorum_v1_key_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1737,7 +1830,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[11]
+	mi := &file_quorum_v1_key_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1750,7 +1843,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_key_proto_rawDescGZIP(), []int{11}
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WatchRequest) GetTopic() string {
@@ -1898,7 +1991,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_quorum_v1_key_proto_msgTypes[12]
+	mi := &file_quorum_v1_key_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1910,7 +2003,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[12]
+	mi := &file_quorum_v1_key_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1923,7 +2016,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_key_proto_rawDescGZIP(), []int{12}
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WatchResponse) GetReset_() bool {
@@ -1987,7 +2080,7 @@ type TxnRequest_Condition struct {
 
 func (x *TxnRequest_Condition) Reset() {
 	*x = TxnRequest_Condition{}
-	mi := &file_quorum_v1_key_proto_msgTypes[13]
+	mi := &file_quorum_v1_key_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1999,7 +2092,7 @@ func (x *TxnRequest_Condition) String() string {
 func (*TxnRequest_Condition) ProtoMessage() {}
 
 func (x *TxnRequest_Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[13]
+	mi := &file_quorum_v1_key_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2135,8 +2228,9 @@ type TxnRequest_Condition_IfAbsent struct {
 }
 
 type TxnRequest_Condition_IfOwner struct {
-	// This grant is the partition's current one, so a replaced owner writes nothing. At most one
-	// for a Txn. A replaced grant never holds again. If it is false, the error names it first.
+	// This grant is the partition's current one, so a replaced owner writes nothing. The Txn must
+	// name its `partition` if the topic has several. At most one for a Txn. A replaced grant
+	// never holds again. If it is false, the error names it first.
 	IfOwner *TxnRequest_Owner `protobuf:"bytes,7,opt,name=if_owner,json=ifOwner,proto3,oneof"`
 }
 
@@ -2164,7 +2258,7 @@ type TxnRequest_Owner struct {
 
 func (x *TxnRequest_Owner) Reset() {
 	*x = TxnRequest_Owner{}
-	mi := &file_quorum_v1_key_proto_msgTypes[14]
+	mi := &file_quorum_v1_key_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2176,7 +2270,7 @@ func (x *TxnRequest_Owner) String() string {
 func (*TxnRequest_Owner) ProtoMessage() {}
 
 func (x *TxnRequest_Owner) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[14]
+	mi := &file_quorum_v1_key_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2231,7 +2325,7 @@ type TxnRequest_Put struct {
 
 func (x *TxnRequest_Put) Reset() {
 	*x = TxnRequest_Put{}
-	mi := &file_quorum_v1_key_proto_msgTypes[15]
+	mi := &file_quorum_v1_key_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2337,7 @@ func (x *TxnRequest_Put) String() string {
 func (*TxnRequest_Put) ProtoMessage() {}
 
 func (x *TxnRequest_Put) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[15]
+	mi := &file_quorum_v1_key_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2368,7 +2462,7 @@ type TxnRequest_Delete struct {
 
 func (x *TxnRequest_Delete) Reset() {
 	*x = TxnRequest_Delete{}
-	mi := &file_quorum_v1_key_proto_msgTypes[16]
+	mi := &file_quorum_v1_key_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2380,7 +2474,7 @@ func (x *TxnRequest_Delete) String() string {
 func (*TxnRequest_Delete) ProtoMessage() {}
 
 func (x *TxnRequest_Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[16]
+	mi := &file_quorum_v1_key_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2439,11 +2533,589 @@ func (*TxnRequest_Delete_Key) isTxnRequest_Delete_KeyKind() {}
 
 func (*TxnRequest_Delete_BinaryKey) isTxnRequest_Delete_KeyKind() {}
 
+// One call of KeyService or CommitService.
+type BatchRequest_Operation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required. The request must not have `forwarded_by`.
+	//
+	// Types that are valid to be assigned to Request:
+	//
+	//	*BatchRequest_Operation_Get
+	//	*BatchRequest_Operation_Put
+	//	*BatchRequest_Operation_Delete
+	//	*BatchRequest_Operation_Txn
+	//	*BatchRequest_Operation_Commit
+	Request isBatchRequest_Operation_Request `protobuf_oneof:"request"`
+	// The deadline that the operation's own call would have, in milliseconds after the node has read
+	// the batch. The deadline of the whole call holds too. 0: only that one holds.
+	DeadlineMs    uint32 `protobuf:"varint,6,opt,name=deadline_ms,json=deadlineMs,proto3" json:"deadline_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchRequest_Operation) Reset() {
+	*x = BatchRequest_Operation{}
+	mi := &file_quorum_v1_key_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchRequest_Operation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchRequest_Operation) ProtoMessage() {}
+
+func (x *BatchRequest_Operation) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_key_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchRequest_Operation.ProtoReflect.Descriptor instead.
+func (*BatchRequest_Operation) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{9, 0}
+}
+
+func (x *BatchRequest_Operation) GetRequest() isBatchRequest_Operation_Request {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *BatchRequest_Operation) GetGet() *GetKeyRequest {
+	if x != nil {
+		if x, ok := x.Request.(*BatchRequest_Operation_Get); ok {
+			return x.Get
+		}
+	}
+	return nil
+}
+
+func (x *BatchRequest_Operation) GetPut() *PutRequest {
+	if x != nil {
+		if x, ok := x.Request.(*BatchRequest_Operation_Put); ok {
+			return x.Put
+		}
+	}
+	return nil
+}
+
+func (x *BatchRequest_Operation) GetDelete() *DeleteRequest {
+	if x != nil {
+		if x, ok := x.Request.(*BatchRequest_Operation_Delete); ok {
+			return x.Delete
+		}
+	}
+	return nil
+}
+
+func (x *BatchRequest_Operation) GetTxn() *TxnRequest {
+	if x != nil {
+		if x, ok := x.Request.(*BatchRequest_Operation_Txn); ok {
+			return x.Txn
+		}
+	}
+	return nil
+}
+
+func (x *BatchRequest_Operation) GetCommit() *BatchRequest_Commit {
+	if x != nil {
+		if x, ok := x.Request.(*BatchRequest_Operation_Commit); ok {
+			return x.Commit
+		}
+	}
+	return nil
+}
+
+func (x *BatchRequest_Operation) GetDeadlineMs() uint32 {
+	if x != nil {
+		return x.DeadlineMs
+	}
+	return 0
+}
+
+type isBatchRequest_Operation_Request interface {
+	isBatchRequest_Operation_Request()
+}
+
+type BatchRequest_Operation_Get struct {
+	// As KeyService.Get.
+	Get *GetKeyRequest `protobuf:"bytes,1,opt,name=get,proto3,oneof"`
+}
+
+type BatchRequest_Operation_Put struct {
+	// As KeyService.Put.
+	Put *PutRequest `protobuf:"bytes,2,opt,name=put,proto3,oneof"`
+}
+
+type BatchRequest_Operation_Delete struct {
+	// As KeyService.Delete.
+	Delete *DeleteRequest `protobuf:"bytes,3,opt,name=delete,proto3,oneof"`
+}
+
+type BatchRequest_Operation_Txn struct {
+	// As KeyService.Txn.
+	Txn *TxnRequest `protobuf:"bytes,4,opt,name=txn,proto3,oneof"`
+}
+
+type BatchRequest_Operation_Commit struct {
+	// As CommitService.Commit.
+	Commit *BatchRequest_Commit `protobuf:"bytes,5,opt,name=commit,proto3,oneof"`
+}
+
+func (*BatchRequest_Operation_Get) isBatchRequest_Operation_Request() {}
+
+func (*BatchRequest_Operation_Put) isBatchRequest_Operation_Request() {}
+
+func (*BatchRequest_Operation_Delete) isBatchRequest_Operation_Request() {}
+
+func (*BatchRequest_Operation_Txn) isBatchRequest_Operation_Request() {}
+
+func (*BatchRequest_Operation_Commit) isBatchRequest_Operation_Request() {}
+
+// CommitRequest (commit.proto), with the same fields and encoding. It is repeated here, so that a
+// stub of KeyService needs only this file.
+type BatchRequest_Commit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in CommitRequest.
+	Txn *TxnRequest `protobuf:"bytes,1,opt,name=txn,proto3" json:"txn,omitempty"`
+	// As in CommitRequest.
+	Producer *BatchRequest_Stamp `protobuf:"bytes,2,opt,name=producer,proto3" json:"producer,omitempty"`
+	// As in CommitRequest.
+	Retry bool `protobuf:"varint,3,opt,name=retry,proto3" json:"retry,omitempty"`
+	// As in CommitRequest.
+	CommittedOffset int64 `protobuf:"varint,4,opt,name=committed_offset,json=committedOffset,proto3" json:"committed_offset,omitempty"`
+	// As in CommitRequest.
+	CommittedEpoch int64 `protobuf:"varint,5,opt,name=committed_epoch,json=committedEpoch,proto3" json:"committed_epoch,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *BatchRequest_Commit) Reset() {
+	*x = BatchRequest_Commit{}
+	mi := &file_quorum_v1_key_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchRequest_Commit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchRequest_Commit) ProtoMessage() {}
+
+func (x *BatchRequest_Commit) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_key_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchRequest_Commit.ProtoReflect.Descriptor instead.
+func (*BatchRequest_Commit) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{9, 1}
+}
+
+func (x *BatchRequest_Commit) GetTxn() *TxnRequest {
+	if x != nil {
+		return x.Txn
+	}
+	return nil
+}
+
+func (x *BatchRequest_Commit) GetProducer() *BatchRequest_Stamp {
+	if x != nil {
+		return x.Producer
+	}
+	return nil
+}
+
+func (x *BatchRequest_Commit) GetRetry() bool {
+	if x != nil {
+		return x.Retry
+	}
+	return false
+}
+
+func (x *BatchRequest_Commit) GetCommittedOffset() int64 {
+	if x != nil {
+		return x.CommittedOffset
+	}
+	return 0
+}
+
+func (x *BatchRequest_Commit) GetCommittedEpoch() int64 {
+	if x != nil {
+		return x.CommittedEpoch
+	}
+	return 0
+}
+
+// ProducerStamp (log.proto), with the same fields and encoding.
+type BatchRequest_Stamp struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in ProducerStamp.
+	ProducerId *int64 `protobuf:"varint,1,opt,name=producer_id,json=producerId,proto3,oneof" json:"producer_id,omitempty"`
+	// As in ProducerStamp.
+	ProducerEpoch *int32 `protobuf:"varint,2,opt,name=producer_epoch,json=producerEpoch,proto3,oneof" json:"producer_epoch,omitempty"`
+	// As in ProducerStamp.
+	BaseSequence  *int64 `protobuf:"varint,3,opt,name=base_sequence,json=baseSequence,proto3,oneof" json:"base_sequence,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchRequest_Stamp) Reset() {
+	*x = BatchRequest_Stamp{}
+	mi := &file_quorum_v1_key_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchRequest_Stamp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchRequest_Stamp) ProtoMessage() {}
+
+func (x *BatchRequest_Stamp) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_key_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchRequest_Stamp.ProtoReflect.Descriptor instead.
+func (*BatchRequest_Stamp) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{9, 2}
+}
+
+func (x *BatchRequest_Stamp) GetProducerId() int64 {
+	if x != nil && x.ProducerId != nil {
+		return *x.ProducerId
+	}
+	return 0
+}
+
+func (x *BatchRequest_Stamp) GetProducerEpoch() int32 {
+	if x != nil && x.ProducerEpoch != nil {
+		return *x.ProducerEpoch
+	}
+	return 0
+}
+
+func (x *BatchRequest_Stamp) GetBaseSequence() int64 {
+	if x != nil && x.BaseSequence != nil {
+		return *x.BaseSequence
+	}
+	return 0
+}
+
+// The end of one operation.
+type BatchResponse_Result struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The operation's position in `operations`, from 0 on. Always present.
+	Index *uint32 `protobuf:"varint,1,opt,name=index,proto3,oneof" json:"index,omitempty"`
+	// The response of the operation's own call, or its error.
+	//
+	// Types that are valid to be assigned to Outcome:
+	//
+	//	*BatchResponse_Result_Get
+	//	*BatchResponse_Result_Put
+	//	*BatchResponse_Result_Delete
+	//	*BatchResponse_Result_Txn
+	//	*BatchResponse_Result_Commit
+	//	*BatchResponse_Result_Error
+	Outcome       isBatchResponse_Result_Outcome `protobuf_oneof:"outcome"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchResponse_Result) Reset() {
+	*x = BatchResponse_Result{}
+	mi := &file_quorum_v1_key_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchResponse_Result) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchResponse_Result) ProtoMessage() {}
+
+func (x *BatchResponse_Result) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_key_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchResponse_Result.ProtoReflect.Descriptor instead.
+func (*BatchResponse_Result) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{10, 0}
+}
+
+func (x *BatchResponse_Result) GetIndex() uint32 {
+	if x != nil && x.Index != nil {
+		return *x.Index
+	}
+	return 0
+}
+
+func (x *BatchResponse_Result) GetOutcome() isBatchResponse_Result_Outcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return nil
+}
+
+func (x *BatchResponse_Result) GetGet() *GetKeyResponse {
+	if x != nil {
+		if x, ok := x.Outcome.(*BatchResponse_Result_Get); ok {
+			return x.Get
+		}
+	}
+	return nil
+}
+
+func (x *BatchResponse_Result) GetPut() *PutResponse {
+	if x != nil {
+		if x, ok := x.Outcome.(*BatchResponse_Result_Put); ok {
+			return x.Put
+		}
+	}
+	return nil
+}
+
+func (x *BatchResponse_Result) GetDelete() *DeleteResponse {
+	if x != nil {
+		if x, ok := x.Outcome.(*BatchResponse_Result_Delete); ok {
+			return x.Delete
+		}
+	}
+	return nil
+}
+
+func (x *BatchResponse_Result) GetTxn() *TxnResponse {
+	if x != nil {
+		if x, ok := x.Outcome.(*BatchResponse_Result_Txn); ok {
+			return x.Txn
+		}
+	}
+	return nil
+}
+
+func (x *BatchResponse_Result) GetCommit() *BatchResponse_Commit {
+	if x != nil {
+		if x, ok := x.Outcome.(*BatchResponse_Result_Commit); ok {
+			return x.Commit
+		}
+	}
+	return nil
+}
+
+func (x *BatchResponse_Result) GetError() *BatchResponse_Status {
+	if x != nil {
+		if x, ok := x.Outcome.(*BatchResponse_Result_Error); ok {
+			return x.Error
+		}
+	}
+	return nil
+}
+
+type isBatchResponse_Result_Outcome interface {
+	isBatchResponse_Result_Outcome()
+}
+
+type BatchResponse_Result_Get struct {
+	// Of `get`.
+	Get *GetKeyResponse `protobuf:"bytes,2,opt,name=get,proto3,oneof"`
+}
+
+type BatchResponse_Result_Put struct {
+	// Of `put`.
+	Put *PutResponse `protobuf:"bytes,3,opt,name=put,proto3,oneof"`
+}
+
+type BatchResponse_Result_Delete struct {
+	// Of `delete`.
+	Delete *DeleteResponse `protobuf:"bytes,4,opt,name=delete,proto3,oneof"`
+}
+
+type BatchResponse_Result_Txn struct {
+	// Of `txn`.
+	Txn *TxnResponse `protobuf:"bytes,5,opt,name=txn,proto3,oneof"`
+}
+
+type BatchResponse_Result_Commit struct {
+	// Of `commit`.
+	Commit *BatchResponse_Commit `protobuf:"bytes,6,opt,name=commit,proto3,oneof"`
+}
+
+type BatchResponse_Result_Error struct {
+	// The status with which the operation's own call would have failed.
+	Error *BatchResponse_Status `protobuf:"bytes,7,opt,name=error,proto3,oneof"`
+}
+
+func (*BatchResponse_Result_Get) isBatchResponse_Result_Outcome() {}
+
+func (*BatchResponse_Result_Put) isBatchResponse_Result_Outcome() {}
+
+func (*BatchResponse_Result_Delete) isBatchResponse_Result_Outcome() {}
+
+func (*BatchResponse_Result_Txn) isBatchResponse_Result_Outcome() {}
+
+func (*BatchResponse_Result_Commit) isBatchResponse_Result_Outcome() {}
+
+func (*BatchResponse_Result_Error) isBatchResponse_Result_Outcome() {}
+
+// CommitResponse (commit.proto), with the same fields and encoding.
+type BatchResponse_Commit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in CommitResponse.
+	Txn *TxnResponse `protobuf:"bytes,1,opt,name=txn,proto3" json:"txn,omitempty"`
+	// As in CommitResponse.
+	Duplicate     bool `protobuf:"varint,2,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchResponse_Commit) Reset() {
+	*x = BatchResponse_Commit{}
+	mi := &file_quorum_v1_key_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchResponse_Commit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchResponse_Commit) ProtoMessage() {}
+
+func (x *BatchResponse_Commit) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_key_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchResponse_Commit.ProtoReflect.Descriptor instead.
+func (*BatchResponse_Commit) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{10, 1}
+}
+
+func (x *BatchResponse_Commit) GetTxn() *TxnResponse {
+	if x != nil {
+		return x.Txn
+	}
+	return nil
+}
+
+func (x *BatchResponse_Commit) GetDuplicate() bool {
+	if x != nil {
+		return x.Duplicate
+	}
+	return false
+}
+
+// google.rpc.Status, with the same fields and encoding.
+type BatchResponse_Status struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The gRPC code. It is never 0.
+	Code int32 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	// For people.
+	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// The ErrorInfo and the other details that error.proto describes.
+	Details       []*anypb.Any `protobuf:"bytes,3,rep,name=details,proto3" json:"details,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchResponse_Status) Reset() {
+	*x = BatchResponse_Status{}
+	mi := &file_quorum_v1_key_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchResponse_Status) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchResponse_Status) ProtoMessage() {}
+
+func (x *BatchResponse_Status) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_key_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchResponse_Status.ProtoReflect.Descriptor instead.
+func (*BatchResponse_Status) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{10, 2}
+}
+
+func (x *BatchResponse_Status) GetCode() int32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *BatchResponse_Status) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *BatchResponse_Status) GetDetails() []*anypb.Any {
+	if x != nil {
+		return x.Details
+	}
+	return nil
+}
+
 var File_quorum_v1_key_proto protoreflect.FileDescriptor
 
 const file_quorum_v1_key_proto_rawDesc = "" +
 	"\n" +
-	"\x13quorum/v1/key.proto\x12\tquorum.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd3\x03\n" +
+	"\x13quorum/v1/key.proto\x12\tquorum.v1\x1a\x19google/protobuf/any.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd3\x03\n" +
 	"\bKeyEntry\x12\x12\n" +
 	"\x03key\x18\x01 \x01(\tH\x00R\x03key\x12\x1f\n" +
 	"\n" +
@@ -2624,7 +3296,53 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\vTxnResponse\x12-\n" +
 	"\aentries\x18\x01 \x03(\v2\x13.quorum.v1.KeyEntryR\aentries\x12\x1e\n" +
 	"\btopic_id\x18\x02 \x01(\x04H\x00R\atopicId\x88\x01\x01B\v\n" +
-	"\t_topic_id\"\xbc\x04\n" +
+	"\t_topic_id\"\x91\x06\n" +
+	"\fBatchRequest\x12A\n" +
+	"\n" +
+	"operations\x18\x01 \x03(\v2!.quorum.v1.BatchRequest.OperationR\n" +
+	"operations\x1a\xa9\x02\n" +
+	"\tOperation\x12,\n" +
+	"\x03get\x18\x01 \x01(\v2\x18.quorum.v1.GetKeyRequestH\x00R\x03get\x12)\n" +
+	"\x03put\x18\x02 \x01(\v2\x15.quorum.v1.PutRequestH\x00R\x03put\x122\n" +
+	"\x06delete\x18\x03 \x01(\v2\x18.quorum.v1.DeleteRequestH\x00R\x06delete\x12)\n" +
+	"\x03txn\x18\x04 \x01(\v2\x15.quorum.v1.TxnRequestH\x00R\x03txn\x128\n" +
+	"\x06commit\x18\x05 \x01(\v2\x1e.quorum.v1.BatchRequest.CommitH\x00R\x06commit\x12\x1f\n" +
+	"\vdeadline_ms\x18\x06 \x01(\rR\n" +
+	"deadlineMsB\t\n" +
+	"\arequest\x1a\xd6\x01\n" +
+	"\x06Commit\x12'\n" +
+	"\x03txn\x18\x01 \x01(\v2\x15.quorum.v1.TxnRequestR\x03txn\x129\n" +
+	"\bproducer\x18\x02 \x01(\v2\x1d.quorum.v1.BatchRequest.StampR\bproducer\x12\x14\n" +
+	"\x05retry\x18\x03 \x01(\bR\x05retry\x12)\n" +
+	"\x10committed_offset\x18\x04 \x01(\x03R\x0fcommittedOffset\x12'\n" +
+	"\x0fcommitted_epoch\x18\x05 \x01(\x03R\x0ecommittedEpoch\x1a\xb8\x01\n" +
+	"\x05Stamp\x12$\n" +
+	"\vproducer_id\x18\x01 \x01(\x03H\x00R\n" +
+	"producerId\x88\x01\x01\x12*\n" +
+	"\x0eproducer_epoch\x18\x02 \x01(\x05H\x01R\rproducerEpoch\x88\x01\x01\x12(\n" +
+	"\rbase_sequence\x18\x03 \x01(\x03H\x02R\fbaseSequence\x88\x01\x01B\x0e\n" +
+	"\f_producer_idB\x11\n" +
+	"\x0f_producer_epochB\x10\n" +
+	"\x0e_base_sequence\"\xef\x04\n" +
+	"\rBatchResponse\x129\n" +
+	"\aresults\x18\x01 \x03(\v2\x1f.quorum.v1.BatchResponse.ResultR\aresults\x1a\xe8\x02\n" +
+	"\x06Result\x12\x19\n" +
+	"\x05index\x18\x01 \x01(\rH\x01R\x05index\x88\x01\x01\x12-\n" +
+	"\x03get\x18\x02 \x01(\v2\x19.quorum.v1.GetKeyResponseH\x00R\x03get\x12*\n" +
+	"\x03put\x18\x03 \x01(\v2\x16.quorum.v1.PutResponseH\x00R\x03put\x123\n" +
+	"\x06delete\x18\x04 \x01(\v2\x19.quorum.v1.DeleteResponseH\x00R\x06delete\x12*\n" +
+	"\x03txn\x18\x05 \x01(\v2\x16.quorum.v1.TxnResponseH\x00R\x03txn\x129\n" +
+	"\x06commit\x18\x06 \x01(\v2\x1f.quorum.v1.BatchResponse.CommitH\x00R\x06commit\x127\n" +
+	"\x05error\x18\a \x01(\v2\x1f.quorum.v1.BatchResponse.StatusH\x00R\x05errorB\t\n" +
+	"\aoutcomeB\b\n" +
+	"\x06_index\x1aP\n" +
+	"\x06Commit\x12(\n" +
+	"\x03txn\x18\x01 \x01(\v2\x16.quorum.v1.TxnResponseR\x03txn\x12\x1c\n" +
+	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x1af\n" +
+	"\x06Status\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12.\n" +
+	"\adetails\x18\x03 \x03(\v2\x14.google.protobuf.AnyR\adetails\"\xbc\x04\n" +
 	"\vListRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x18\n" +
 	"\x06prefix\x18\x02 \x01(\tH\x00R\x06prefix\x12%\n" +
@@ -2693,13 +3411,14 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\x10TURN_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
 	"TURN_YIELD\x10\x01\x12\r\n" +
-	"\tTURN_TAKE\x10\x022\xea\x02\n" +
+	"\tTURN_TAKE\x10\x022\xa8\x03\n" +
 	"\n" +
 	"KeyService\x12:\n" +
 	"\x03Get\x12\x18.quorum.v1.GetKeyRequest\x1a\x19.quorum.v1.GetKeyResponse\x124\n" +
 	"\x03Put\x12\x15.quorum.v1.PutRequest\x1a\x16.quorum.v1.PutResponse\x12=\n" +
 	"\x06Delete\x12\x18.quorum.v1.DeleteRequest\x1a\x19.quorum.v1.DeleteResponse\x124\n" +
-	"\x03Txn\x12\x15.quorum.v1.TxnRequest\x1a\x16.quorum.v1.TxnResponse\x127\n" +
+	"\x03Txn\x12\x15.quorum.v1.TxnRequest\x1a\x16.quorum.v1.TxnResponse\x12<\n" +
+	"\x05Batch\x12\x17.quorum.v1.BatchRequest\x1a\x18.quorum.v1.BatchResponse0\x01\x127\n" +
 	"\x04List\x12\x16.quorum.v1.ListRequest\x1a\x17.quorum.v1.ListResponse\x12<\n" +
 	"\x05Watch\x12\x17.quorum.v1.WatchRequest\x1a\x18.quorum.v1.WatchResponse0\x01Bz\n" +
 	"\fio.quorum.v1B\bKeyProtoP\x01Z9github.com/quorum-log/quorum/client/go/quorum/v1;quorumv1\xaa\x02\tQuorum.V1\xca\x02\tQuorum\\V1\xea\x02\n" +
@@ -2718,69 +3437,97 @@ func file_quorum_v1_key_proto_rawDescGZIP() []byte {
 }
 
 var file_quorum_v1_key_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorum_v1_key_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_quorum_v1_key_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_quorum_v1_key_proto_goTypes = []any{
-	(Turn)(0),                     // 0: quorum.v1.Turn
-	(*KeyEntry)(nil),              // 1: quorum.v1.KeyEntry
-	(*GetKeyRequest)(nil),         // 2: quorum.v1.GetKeyRequest
-	(*GetKeyResponse)(nil),        // 3: quorum.v1.GetKeyResponse
-	(*PutRequest)(nil),            // 4: quorum.v1.PutRequest
-	(*PutResponse)(nil),           // 5: quorum.v1.PutResponse
-	(*DeleteRequest)(nil),         // 6: quorum.v1.DeleteRequest
-	(*DeleteResponse)(nil),        // 7: quorum.v1.DeleteResponse
-	(*TxnRequest)(nil),            // 8: quorum.v1.TxnRequest
-	(*TxnResponse)(nil),           // 9: quorum.v1.TxnResponse
-	(*ListRequest)(nil),           // 10: quorum.v1.ListRequest
-	(*ListResponse)(nil),          // 11: quorum.v1.ListResponse
-	(*WatchRequest)(nil),          // 12: quorum.v1.WatchRequest
-	(*WatchResponse)(nil),         // 13: quorum.v1.WatchResponse
-	(*TxnRequest_Condition)(nil),  // 14: quorum.v1.TxnRequest.Condition
-	(*TxnRequest_Owner)(nil),      // 15: quorum.v1.TxnRequest.Owner
-	(*TxnRequest_Put)(nil),        // 16: quorum.v1.TxnRequest.Put
-	(*TxnRequest_Delete)(nil),     // 17: quorum.v1.TxnRequest.Delete
-	(*durationpb.Duration)(nil),   // 18: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
+	(Turn)(0),                      // 0: quorum.v1.Turn
+	(*KeyEntry)(nil),               // 1: quorum.v1.KeyEntry
+	(*GetKeyRequest)(nil),          // 2: quorum.v1.GetKeyRequest
+	(*GetKeyResponse)(nil),         // 3: quorum.v1.GetKeyResponse
+	(*PutRequest)(nil),             // 4: quorum.v1.PutRequest
+	(*PutResponse)(nil),            // 5: quorum.v1.PutResponse
+	(*DeleteRequest)(nil),          // 6: quorum.v1.DeleteRequest
+	(*DeleteResponse)(nil),         // 7: quorum.v1.DeleteResponse
+	(*TxnRequest)(nil),             // 8: quorum.v1.TxnRequest
+	(*TxnResponse)(nil),            // 9: quorum.v1.TxnResponse
+	(*BatchRequest)(nil),           // 10: quorum.v1.BatchRequest
+	(*BatchResponse)(nil),          // 11: quorum.v1.BatchResponse
+	(*ListRequest)(nil),            // 12: quorum.v1.ListRequest
+	(*ListResponse)(nil),           // 13: quorum.v1.ListResponse
+	(*WatchRequest)(nil),           // 14: quorum.v1.WatchRequest
+	(*WatchResponse)(nil),          // 15: quorum.v1.WatchResponse
+	(*TxnRequest_Condition)(nil),   // 16: quorum.v1.TxnRequest.Condition
+	(*TxnRequest_Owner)(nil),       // 17: quorum.v1.TxnRequest.Owner
+	(*TxnRequest_Put)(nil),         // 18: quorum.v1.TxnRequest.Put
+	(*TxnRequest_Delete)(nil),      // 19: quorum.v1.TxnRequest.Delete
+	(*BatchRequest_Operation)(nil), // 20: quorum.v1.BatchRequest.Operation
+	(*BatchRequest_Commit)(nil),    // 21: quorum.v1.BatchRequest.Commit
+	(*BatchRequest_Stamp)(nil),     // 22: quorum.v1.BatchRequest.Stamp
+	(*BatchResponse_Result)(nil),   // 23: quorum.v1.BatchResponse.Result
+	(*BatchResponse_Commit)(nil),   // 24: quorum.v1.BatchResponse.Commit
+	(*BatchResponse_Status)(nil),   // 25: quorum.v1.BatchResponse.Status
+	(*durationpb.Duration)(nil),    // 26: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),  // 27: google.protobuf.Timestamp
+	(*anypb.Any)(nil),              // 28: google.protobuf.Any
 }
 var file_quorum_v1_key_proto_depIdxs = []int32{
-	18, // 0: quorum.v1.KeyEntry.ttl:type_name -> google.protobuf.Duration
-	19, // 1: quorum.v1.KeyEntry.time:type_name -> google.protobuf.Timestamp
-	18, // 2: quorum.v1.GetKeyRequest.timeout:type_name -> google.protobuf.Duration
+	26, // 0: quorum.v1.KeyEntry.ttl:type_name -> google.protobuf.Duration
+	27, // 1: quorum.v1.KeyEntry.time:type_name -> google.protobuf.Timestamp
+	26, // 2: quorum.v1.GetKeyRequest.timeout:type_name -> google.protobuf.Duration
 	1,  // 3: quorum.v1.GetKeyResponse.entry:type_name -> quorum.v1.KeyEntry
-	18, // 4: quorum.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	18, // 5: quorum.v1.PutRequest.timeout:type_name -> google.protobuf.Duration
+	26, // 4: quorum.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	26, // 5: quorum.v1.PutRequest.timeout:type_name -> google.protobuf.Duration
 	0,  // 6: quorum.v1.PutRequest.turn:type_name -> quorum.v1.Turn
 	1,  // 7: quorum.v1.PutResponse.entry:type_name -> quorum.v1.KeyEntry
-	18, // 8: quorum.v1.DeleteRequest.timeout:type_name -> google.protobuf.Duration
+	26, // 8: quorum.v1.DeleteRequest.timeout:type_name -> google.protobuf.Duration
 	1,  // 9: quorum.v1.DeleteResponse.entry:type_name -> quorum.v1.KeyEntry
-	14, // 10: quorum.v1.TxnRequest.conditions:type_name -> quorum.v1.TxnRequest.Condition
-	16, // 11: quorum.v1.TxnRequest.puts:type_name -> quorum.v1.TxnRequest.Put
-	17, // 12: quorum.v1.TxnRequest.deletes:type_name -> quorum.v1.TxnRequest.Delete
-	18, // 13: quorum.v1.TxnRequest.timeout:type_name -> google.protobuf.Duration
+	16, // 10: quorum.v1.TxnRequest.conditions:type_name -> quorum.v1.TxnRequest.Condition
+	18, // 11: quorum.v1.TxnRequest.puts:type_name -> quorum.v1.TxnRequest.Put
+	19, // 12: quorum.v1.TxnRequest.deletes:type_name -> quorum.v1.TxnRequest.Delete
+	26, // 13: quorum.v1.TxnRequest.timeout:type_name -> google.protobuf.Duration
 	0,  // 14: quorum.v1.TxnRequest.turn:type_name -> quorum.v1.Turn
 	1,  // 15: quorum.v1.TxnResponse.entries:type_name -> quorum.v1.KeyEntry
-	18, // 16: quorum.v1.ListRequest.timeout:type_name -> google.protobuf.Duration
-	1,  // 17: quorum.v1.ListResponse.entries:type_name -> quorum.v1.KeyEntry
-	18, // 18: quorum.v1.WatchRequest.progress_interval:type_name -> google.protobuf.Duration
-	1,  // 19: quorum.v1.WatchResponse.entries:type_name -> quorum.v1.KeyEntry
-	15, // 20: quorum.v1.TxnRequest.Condition.if_owner:type_name -> quorum.v1.TxnRequest.Owner
-	18, // 21: quorum.v1.TxnRequest.Put.ttl:type_name -> google.protobuf.Duration
-	2,  // 22: quorum.v1.KeyService.Get:input_type -> quorum.v1.GetKeyRequest
-	4,  // 23: quorum.v1.KeyService.Put:input_type -> quorum.v1.PutRequest
-	6,  // 24: quorum.v1.KeyService.Delete:input_type -> quorum.v1.DeleteRequest
-	8,  // 25: quorum.v1.KeyService.Txn:input_type -> quorum.v1.TxnRequest
-	10, // 26: quorum.v1.KeyService.List:input_type -> quorum.v1.ListRequest
-	12, // 27: quorum.v1.KeyService.Watch:input_type -> quorum.v1.WatchRequest
-	3,  // 28: quorum.v1.KeyService.Get:output_type -> quorum.v1.GetKeyResponse
-	5,  // 29: quorum.v1.KeyService.Put:output_type -> quorum.v1.PutResponse
-	7,  // 30: quorum.v1.KeyService.Delete:output_type -> quorum.v1.DeleteResponse
-	9,  // 31: quorum.v1.KeyService.Txn:output_type -> quorum.v1.TxnResponse
-	11, // 32: quorum.v1.KeyService.List:output_type -> quorum.v1.ListResponse
-	13, // 33: quorum.v1.KeyService.Watch:output_type -> quorum.v1.WatchResponse
-	28, // [28:34] is the sub-list for method output_type
-	22, // [22:28] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	20, // 16: quorum.v1.BatchRequest.operations:type_name -> quorum.v1.BatchRequest.Operation
+	23, // 17: quorum.v1.BatchResponse.results:type_name -> quorum.v1.BatchResponse.Result
+	26, // 18: quorum.v1.ListRequest.timeout:type_name -> google.protobuf.Duration
+	1,  // 19: quorum.v1.ListResponse.entries:type_name -> quorum.v1.KeyEntry
+	26, // 20: quorum.v1.WatchRequest.progress_interval:type_name -> google.protobuf.Duration
+	1,  // 21: quorum.v1.WatchResponse.entries:type_name -> quorum.v1.KeyEntry
+	17, // 22: quorum.v1.TxnRequest.Condition.if_owner:type_name -> quorum.v1.TxnRequest.Owner
+	26, // 23: quorum.v1.TxnRequest.Put.ttl:type_name -> google.protobuf.Duration
+	2,  // 24: quorum.v1.BatchRequest.Operation.get:type_name -> quorum.v1.GetKeyRequest
+	4,  // 25: quorum.v1.BatchRequest.Operation.put:type_name -> quorum.v1.PutRequest
+	6,  // 26: quorum.v1.BatchRequest.Operation.delete:type_name -> quorum.v1.DeleteRequest
+	8,  // 27: quorum.v1.BatchRequest.Operation.txn:type_name -> quorum.v1.TxnRequest
+	21, // 28: quorum.v1.BatchRequest.Operation.commit:type_name -> quorum.v1.BatchRequest.Commit
+	8,  // 29: quorum.v1.BatchRequest.Commit.txn:type_name -> quorum.v1.TxnRequest
+	22, // 30: quorum.v1.BatchRequest.Commit.producer:type_name -> quorum.v1.BatchRequest.Stamp
+	3,  // 31: quorum.v1.BatchResponse.Result.get:type_name -> quorum.v1.GetKeyResponse
+	5,  // 32: quorum.v1.BatchResponse.Result.put:type_name -> quorum.v1.PutResponse
+	7,  // 33: quorum.v1.BatchResponse.Result.delete:type_name -> quorum.v1.DeleteResponse
+	9,  // 34: quorum.v1.BatchResponse.Result.txn:type_name -> quorum.v1.TxnResponse
+	24, // 35: quorum.v1.BatchResponse.Result.commit:type_name -> quorum.v1.BatchResponse.Commit
+	25, // 36: quorum.v1.BatchResponse.Result.error:type_name -> quorum.v1.BatchResponse.Status
+	9,  // 37: quorum.v1.BatchResponse.Commit.txn:type_name -> quorum.v1.TxnResponse
+	28, // 38: quorum.v1.BatchResponse.Status.details:type_name -> google.protobuf.Any
+	2,  // 39: quorum.v1.KeyService.Get:input_type -> quorum.v1.GetKeyRequest
+	4,  // 40: quorum.v1.KeyService.Put:input_type -> quorum.v1.PutRequest
+	6,  // 41: quorum.v1.KeyService.Delete:input_type -> quorum.v1.DeleteRequest
+	8,  // 42: quorum.v1.KeyService.Txn:input_type -> quorum.v1.TxnRequest
+	10, // 43: quorum.v1.KeyService.Batch:input_type -> quorum.v1.BatchRequest
+	12, // 44: quorum.v1.KeyService.List:input_type -> quorum.v1.ListRequest
+	14, // 45: quorum.v1.KeyService.Watch:input_type -> quorum.v1.WatchRequest
+	3,  // 46: quorum.v1.KeyService.Get:output_type -> quorum.v1.GetKeyResponse
+	5,  // 47: quorum.v1.KeyService.Put:output_type -> quorum.v1.PutResponse
+	7,  // 48: quorum.v1.KeyService.Delete:output_type -> quorum.v1.DeleteResponse
+	9,  // 49: quorum.v1.KeyService.Txn:output_type -> quorum.v1.TxnResponse
+	11, // 50: quorum.v1.KeyService.Batch:output_type -> quorum.v1.BatchResponse
+	13, // 51: quorum.v1.KeyService.List:output_type -> quorum.v1.ListResponse
+	15, // 52: quorum.v1.KeyService.Watch:output_type -> quorum.v1.WatchResponse
+	46, // [46:53] is the sub-list for method output_type
+	39, // [39:46] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_key_proto_init() }
@@ -2821,19 +3568,19 @@ func file_quorum_v1_key_proto_init() {
 	file_quorum_v1_key_proto_msgTypes[6].OneofWrappers = []any{}
 	file_quorum_v1_key_proto_msgTypes[7].OneofWrappers = []any{}
 	file_quorum_v1_key_proto_msgTypes[8].OneofWrappers = []any{}
-	file_quorum_v1_key_proto_msgTypes[9].OneofWrappers = []any{
+	file_quorum_v1_key_proto_msgTypes[11].OneofWrappers = []any{
 		(*ListRequest_Prefix)(nil),
 		(*ListRequest_BinaryPrefix)(nil),
 	}
-	file_quorum_v1_key_proto_msgTypes[10].OneofWrappers = []any{}
-	file_quorum_v1_key_proto_msgTypes[11].OneofWrappers = []any{
+	file_quorum_v1_key_proto_msgTypes[12].OneofWrappers = []any{}
+	file_quorum_v1_key_proto_msgTypes[13].OneofWrappers = []any{
 		(*WatchRequest_Prefix)(nil),
 		(*WatchRequest_BinaryPrefix)(nil),
 		(*WatchRequest_Key)(nil),
 		(*WatchRequest_BinaryKey)(nil),
 	}
-	file_quorum_v1_key_proto_msgTypes[12].OneofWrappers = []any{}
-	file_quorum_v1_key_proto_msgTypes[13].OneofWrappers = []any{
+	file_quorum_v1_key_proto_msgTypes[14].OneofWrappers = []any{}
+	file_quorum_v1_key_proto_msgTypes[15].OneofWrappers = []any{
 		(*TxnRequest_Condition_Key)(nil),
 		(*TxnRequest_Condition_BinaryKey)(nil),
 		(*TxnRequest_Condition_IfVersion)(nil),
@@ -2842,16 +3589,32 @@ func file_quorum_v1_key_proto_init() {
 		(*TxnRequest_Condition_IfAbsent)(nil),
 		(*TxnRequest_Condition_IfOwner)(nil),
 	}
-	file_quorum_v1_key_proto_msgTypes[14].OneofWrappers = []any{}
-	file_quorum_v1_key_proto_msgTypes[15].OneofWrappers = []any{
+	file_quorum_v1_key_proto_msgTypes[16].OneofWrappers = []any{}
+	file_quorum_v1_key_proto_msgTypes[17].OneofWrappers = []any{
 		(*TxnRequest_Put_Key)(nil),
 		(*TxnRequest_Put_BinaryKey)(nil),
 		(*TxnRequest_Put_Value)(nil),
 		(*TxnRequest_Put_BinaryValue)(nil),
 	}
-	file_quorum_v1_key_proto_msgTypes[16].OneofWrappers = []any{
+	file_quorum_v1_key_proto_msgTypes[18].OneofWrappers = []any{
 		(*TxnRequest_Delete_Key)(nil),
 		(*TxnRequest_Delete_BinaryKey)(nil),
+	}
+	file_quorum_v1_key_proto_msgTypes[19].OneofWrappers = []any{
+		(*BatchRequest_Operation_Get)(nil),
+		(*BatchRequest_Operation_Put)(nil),
+		(*BatchRequest_Operation_Delete)(nil),
+		(*BatchRequest_Operation_Txn)(nil),
+		(*BatchRequest_Operation_Commit)(nil),
+	}
+	file_quorum_v1_key_proto_msgTypes[21].OneofWrappers = []any{}
+	file_quorum_v1_key_proto_msgTypes[22].OneofWrappers = []any{
+		(*BatchResponse_Result_Get)(nil),
+		(*BatchResponse_Result_Put)(nil),
+		(*BatchResponse_Result_Delete)(nil),
+		(*BatchResponse_Result_Txn)(nil),
+		(*BatchResponse_Result_Commit)(nil),
+		(*BatchResponse_Result_Error)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2859,7 +3622,7 @@ func file_quorum_v1_key_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_key_proto_rawDesc), len(file_quorum_v1_key_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   17,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -26,6 +26,7 @@ const (
 	KeyService_Put_FullMethodName    = "/quorum.v1.KeyService/Put"
 	KeyService_Delete_FullMethodName = "/quorum.v1.KeyService/Delete"
 	KeyService_Txn_FullMethodName    = "/quorum.v1.KeyService/Txn"
+	KeyService_Batch_FullMethodName  = "/quorum.v1.KeyService/Batch"
 	KeyService_List_FullMethodName   = "/quorum.v1.KeyService/List"
 	KeyService_Watch_FullMethodName  = "/quorum.v1.KeyService/Watch"
 )
@@ -65,6 +66,18 @@ type KeyServiceClient interface {
 	// Checks conditions, and then writes keys, all or none. All keys must be in one partition. A Txn
 	// has at most 128 conditions and writes together, and 2 MiB.
 	Txn(ctx context.Context, in *TxnRequest, opts ...grpc.CallOption) (*TxnResponse, error)
+	// Runs up to 128 independent Gets and writes, of at most 2 MiB together. One call for many
+	// operations costs a node a fraction of a call for each.
+	//
+	// The operations may name any topics and partitions. They run in no order, and are not atomic.
+	// Each has the ACLs, quotas and errors of its own call. Each result is sent as soon as it is
+	// ready, and the stream ends with OK after the last one. So check the `error` of each result.
+	//
+	// If the stream fails, the results that have arrived still hold. A write without a result has an
+	// unknown outcome, unless the stream's ErrorInfo has `outcome` = "refused". That proves that no
+	// operation has run, as for an oversized or malformed batch. No retry policy of gRPC may cover
+	// this method.
+	Batch(ctx context.Context, in *BatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BatchResponse], error)
 	// Returns one page of the entries with a prefix, ordered by partition and then by the key's bytes.
 	// Each page covers every write that was acknowledged before it, unless `stale_ok` is set. Neither
 	// pages nor partitions form one snapshot, but a key that exists throughout appears exactly once.
@@ -129,6 +142,25 @@ func (c *keyServiceClient) Txn(ctx context.Context, in *TxnRequest, opts ...grpc
 	return out, nil
 }
 
+func (c *keyServiceClient) Batch(ctx context.Context, in *BatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BatchResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &KeyService_ServiceDesc.Streams[0], KeyService_Batch_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[BatchRequest, BatchResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type KeyService_BatchClient = grpc.ServerStreamingClient[BatchResponse]
+
 func (c *keyServiceClient) List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListResponse)
@@ -141,7 +173,7 @@ func (c *keyServiceClient) List(ctx context.Context, in *ListRequest, opts ...gr
 
 func (c *keyServiceClient) Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &KeyService_ServiceDesc.Streams[0], KeyService_Watch_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &KeyService_ServiceDesc.Streams[1], KeyService_Watch_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -193,6 +225,18 @@ type KeyServiceServer interface {
 	// Checks conditions, and then writes keys, all or none. All keys must be in one partition. A Txn
 	// has at most 128 conditions and writes together, and 2 MiB.
 	Txn(context.Context, *TxnRequest) (*TxnResponse, error)
+	// Runs up to 128 independent Gets and writes, of at most 2 MiB together. One call for many
+	// operations costs a node a fraction of a call for each.
+	//
+	// The operations may name any topics and partitions. They run in no order, and are not atomic.
+	// Each has the ACLs, quotas and errors of its own call. Each result is sent as soon as it is
+	// ready, and the stream ends with OK after the last one. So check the `error` of each result.
+	//
+	// If the stream fails, the results that have arrived still hold. A write without a result has an
+	// unknown outcome, unless the stream's ErrorInfo has `outcome` = "refused". That proves that no
+	// operation has run, as for an oversized or malformed batch. No retry policy of gRPC may cover
+	// this method.
+	Batch(*BatchRequest, grpc.ServerStreamingServer[BatchResponse]) error
 	// Returns one page of the entries with a prefix, ordered by partition and then by the key's bytes.
 	// Each page covers every write that was acknowledged before it, unless `stale_ok` is set. Neither
 	// pages nor partitions form one snapshot, but a key that exists throughout appears exactly once.
@@ -228,6 +272,9 @@ func (UnimplementedKeyServiceServer) Delete(context.Context, *DeleteRequest) (*D
 }
 func (UnimplementedKeyServiceServer) Txn(context.Context, *TxnRequest) (*TxnResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Txn not implemented")
+}
+func (UnimplementedKeyServiceServer) Batch(*BatchRequest, grpc.ServerStreamingServer[BatchResponse]) error {
+	return status.Error(codes.Unimplemented, "method Batch not implemented")
 }
 func (UnimplementedKeyServiceServer) List(context.Context, *ListRequest) (*ListResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method List not implemented")
@@ -328,6 +375,17 @@ func _KeyService_Txn_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _KeyService_Batch_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(BatchRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(KeyServiceServer).Batch(m, &grpc.GenericServerStream[BatchRequest, BatchResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type KeyService_BatchServer = grpc.ServerStreamingServer[BatchResponse]
+
 func _KeyService_List_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListRequest)
 	if err := dec(in); err != nil {
@@ -386,6 +444,11 @@ var KeyService_ServiceDesc = grpc.ServiceDesc{
 		},
 	},
 	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "Batch",
+			Handler:       _KeyService_Batch_Handler,
+			ServerStreams: true,
+		},
 		{
 			StreamName:    "Watch",
 			Handler:       _KeyService_Watch_Handler,

@@ -2,6 +2,7 @@
 # mypy: disable-error-code="type-arg, no-untyped-def"
 import datetime
 
+from google.protobuf import any_pb2 as _any_pb2
 from google.protobuf import duration_pb2 as _duration_pb2
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from google.protobuf.internal import containers as _containers
@@ -251,6 +252,88 @@ class TxnResponse(_message.Message):
     entries: _containers.RepeatedCompositeFieldContainer[KeyEntry]
     topic_id: int
     def __init__(self, entries: _Optional[_Iterable[_Union[KeyEntry, _Mapping]]] = ..., topic_id: _Optional[int] = ...) -> None: ...
+
+class BatchRequest(_message.Message):
+    __slots__ = ("operations",)
+    class Operation(_message.Message):
+        __slots__ = ("get", "put", "delete", "txn", "commit", "deadline_ms")
+        GET_FIELD_NUMBER: _ClassVar[int]
+        PUT_FIELD_NUMBER: _ClassVar[int]
+        DELETE_FIELD_NUMBER: _ClassVar[int]
+        TXN_FIELD_NUMBER: _ClassVar[int]
+        COMMIT_FIELD_NUMBER: _ClassVar[int]
+        DEADLINE_MS_FIELD_NUMBER: _ClassVar[int]
+        get: GetKeyRequest
+        put: PutRequest
+        delete: DeleteRequest
+        txn: TxnRequest
+        commit: BatchRequest.Commit
+        deadline_ms: int
+        def __init__(self, get: _Optional[_Union[GetKeyRequest, _Mapping]] = ..., put: _Optional[_Union[PutRequest, _Mapping]] = ..., delete: _Optional[_Union[DeleteRequest, _Mapping]] = ..., txn: _Optional[_Union[TxnRequest, _Mapping]] = ..., commit: _Optional[_Union[BatchRequest.Commit, _Mapping]] = ..., deadline_ms: _Optional[int] = ...) -> None: ...
+    class Commit(_message.Message):
+        __slots__ = ("txn", "producer", "retry", "committed_offset", "committed_epoch")
+        TXN_FIELD_NUMBER: _ClassVar[int]
+        PRODUCER_FIELD_NUMBER: _ClassVar[int]
+        RETRY_FIELD_NUMBER: _ClassVar[int]
+        COMMITTED_OFFSET_FIELD_NUMBER: _ClassVar[int]
+        COMMITTED_EPOCH_FIELD_NUMBER: _ClassVar[int]
+        txn: TxnRequest
+        producer: BatchRequest.Stamp
+        retry: bool
+        committed_offset: int
+        committed_epoch: int
+        def __init__(self, txn: _Optional[_Union[TxnRequest, _Mapping]] = ..., producer: _Optional[_Union[BatchRequest.Stamp, _Mapping]] = ..., retry: _Optional[bool] = ..., committed_offset: _Optional[int] = ..., committed_epoch: _Optional[int] = ...) -> None: ...
+    class Stamp(_message.Message):
+        __slots__ = ("producer_id", "producer_epoch", "base_sequence")
+        PRODUCER_ID_FIELD_NUMBER: _ClassVar[int]
+        PRODUCER_EPOCH_FIELD_NUMBER: _ClassVar[int]
+        BASE_SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+        producer_id: int
+        producer_epoch: int
+        base_sequence: int
+        def __init__(self, producer_id: _Optional[int] = ..., producer_epoch: _Optional[int] = ..., base_sequence: _Optional[int] = ...) -> None: ...
+    OPERATIONS_FIELD_NUMBER: _ClassVar[int]
+    operations: _containers.RepeatedCompositeFieldContainer[BatchRequest.Operation]
+    def __init__(self, operations: _Optional[_Iterable[_Union[BatchRequest.Operation, _Mapping]]] = ...) -> None: ...
+
+class BatchResponse(_message.Message):
+    __slots__ = ("results",)
+    class Result(_message.Message):
+        __slots__ = ("index", "get", "put", "delete", "txn", "commit", "error")
+        INDEX_FIELD_NUMBER: _ClassVar[int]
+        GET_FIELD_NUMBER: _ClassVar[int]
+        PUT_FIELD_NUMBER: _ClassVar[int]
+        DELETE_FIELD_NUMBER: _ClassVar[int]
+        TXN_FIELD_NUMBER: _ClassVar[int]
+        COMMIT_FIELD_NUMBER: _ClassVar[int]
+        ERROR_FIELD_NUMBER: _ClassVar[int]
+        index: int
+        get: GetKeyResponse
+        put: PutResponse
+        delete: DeleteResponse
+        txn: TxnResponse
+        commit: BatchResponse.Commit
+        error: BatchResponse.Status
+        def __init__(self, index: _Optional[int] = ..., get: _Optional[_Union[GetKeyResponse, _Mapping]] = ..., put: _Optional[_Union[PutResponse, _Mapping]] = ..., delete: _Optional[_Union[DeleteResponse, _Mapping]] = ..., txn: _Optional[_Union[TxnResponse, _Mapping]] = ..., commit: _Optional[_Union[BatchResponse.Commit, _Mapping]] = ..., error: _Optional[_Union[BatchResponse.Status, _Mapping]] = ...) -> None: ...
+    class Commit(_message.Message):
+        __slots__ = ("txn", "duplicate")
+        TXN_FIELD_NUMBER: _ClassVar[int]
+        DUPLICATE_FIELD_NUMBER: _ClassVar[int]
+        txn: TxnResponse
+        duplicate: bool
+        def __init__(self, txn: _Optional[_Union[TxnResponse, _Mapping]] = ..., duplicate: _Optional[bool] = ...) -> None: ...
+    class Status(_message.Message):
+        __slots__ = ("code", "message", "details")
+        CODE_FIELD_NUMBER: _ClassVar[int]
+        MESSAGE_FIELD_NUMBER: _ClassVar[int]
+        DETAILS_FIELD_NUMBER: _ClassVar[int]
+        code: int
+        message: str
+        details: _containers.RepeatedCompositeFieldContainer[_any_pb2.Any]
+        def __init__(self, code: _Optional[int] = ..., message: _Optional[str] = ..., details: _Optional[_Iterable[_Union[_any_pb2.Any, _Mapping]]] = ...) -> None: ...
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[BatchResponse.Result]
+    def __init__(self, results: _Optional[_Iterable[_Union[BatchResponse.Result, _Mapping]]] = ...) -> None: ...
 
 class ListRequest(_message.Message):
     __slots__ = ("topic", "prefix", "binary_prefix", "keys_only", "stale_ok", "page_size", "page_token", "min_offset", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "binary")
