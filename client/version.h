@@ -4,6 +4,6 @@
 
 namespace quorum::client {
 
-inline constexpr char kVersion[] = "0.10.0";
+inline constexpr char kVersion[] = "0.11.0";
 
 }  // namespace quorum::client

@@ -19,7 +19,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: client
-      image: quorum:0.10.0
+      image: quorum:0.11.0
       command: [quorumd, idle]
       env:
         - {name: QUORUM_BOOTSTRAP, value: "quorum:7101"}

@@ -8,7 +8,7 @@
 name: quorum
 
 x-image: &image
-  image: ${QUORUM_IMAGE:-quorum:0.10.0}
+  image: ${QUORUM_IMAGE:-quorum:0.11.0}
   # The image comes from `docker load`. A public registry may have another one of this name.
   pull_policy: never
   read_only: true

@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.quorum</groupId>
   <artifactId>quorum-client</artifactId>
-  <version>0.10.0</version>
+  <version>0.11.0</version>
   <name>Quorum client</name>
   <description>Keys, locks, producers, tails, tables and leader election for Quorum.</description>
 

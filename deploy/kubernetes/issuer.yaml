@@ -40,7 +40,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: quorum-issuer-e673e69c
+  name: quorum-issuer-02bbe5f3
   labels:
     app.kubernetes.io/name: quorum-tools
     app.kubernetes.io/instance: "quorum"
@@ -78,7 +78,7 @@ spec:
       containers:
         - name: quorumctl
           command: ["quorumctl","certs","secret","quorum-tls","--config-map=quorum-ca","--cluster-id=quorum","--host=quorum.$(NAMESPACE).svc,quorum-any.$(NAMESPACE).svc","--kube-api=https://kubernetes.default.svc:443"]
-          image: quorum:0.10.0
+          image: quorum:0.11.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -81,7 +81,7 @@ spec:
             - --also-ask=quorum-peers.$(NAMESPACE).svc:7201
             - --founding-mark=quorum-founded
             - --kube-api=https://kubernetes.default.svc:443
-          image: quorum:0.10.0
+          image: quorum:0.11.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -119,7 +119,7 @@ spec:
             - --peer-advertised-address=$(POD_IP):7301
             - --jwt-kube-api=https://kubernetes.default.svc:443
             - "--jwt-audience=quorum"
-          image: quorum:0.10.0
+          image: quorum:0.11.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

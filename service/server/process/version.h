@@ -6,6 +6,6 @@
 
 namespace quorum::server {
 
-inline constexpr char kSoftwareVersion[] = "0.10.0";
+inline constexpr char kSoftwareVersion[] = "0.11.0";
 
 }  // namespace quorum::server

@@ -153,7 +153,7 @@ TEST_F(MetricsTest, AnOldClusterIdThatIsNotUtf8IsEscaped) {
 TEST_F(MetricsTest, TheNodeNamesItself) {
   EXPECT_EQ(Row(absl::StrCat("quorum_node_info{cluster_id=\"demo\",node_id=\"2\",directory_id=\"",
                              stats_.self.directory.ToString(),
-                             "\",incarnation=\"7\",version=\"0.10.0\"}")),
+                             "\",incarnation=\"7\",version=\"0.11.0\"}")),
             "1");
   EXPECT_EQ(Row("quorum_ready"), "0");
   stats_.ready = true;
