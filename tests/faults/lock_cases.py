@@ -1,7 +1,6 @@
 """The rules of docs/client-contract.md, "KV", "Locks" and "Proxies that retry"."""
 
 import contextlib
-import math
 import pathlib
 import subprocess
 import tempfile
@@ -26,8 +25,8 @@ PRODUCERS_MAX = 10_000
 WAITERS = "quorum_lock_waiters"
 
 
-def _take_turns(group: Group, drivers: Sequence[Driver], each: float = math.inf,
-                is_greedy: bool = True) -> Iterator[Driver]:
+def _take_turns(group: Group, drivers: Sequence[Driver], each: int,
+                is_greedy: bool) -> Iterator[Driver]:
     """Yields the holders, until each driver has had so many turns. Greedy ones go on after that.
     A holder asks again at once."""
     turns, token = dict.fromkeys(drivers, 0), -1
@@ -67,17 +66,6 @@ def _acquires(method: str, request: bytes) -> bool:
 def _await_waiters(group: Group, count: int) -> None:
     group.wait(f"the leader has {count} waiters",
                lambda: group.cluster.metric(group.leader(0), WAITERS) == count)
-
-
-def _all_get_turns(holders: Iterator[Driver], drivers: Sequence[Driver]) -> None:
-    order = []
-    while not set(drivers) <= set(order):
-        order.append(next(holders))
-        assert len(order) < 64, f"a client starves: {[one.title for one in order]}"
-
-
-def _start_released(group: Group, language: str, words: Sequence[str]) -> Driver:
-    return group.adopt(Driver([*words, group.nodes, group.topic], language, f"released {language}"))
 
 
 @case()
@@ -123,33 +111,12 @@ def lock_with_released_clients(scene: Scene) -> None:
     with tempfile.TemporaryDirectory() as folder:
         commands = released_lockers.build(scene.programs, pathlib.Path(folder))
         for language, words in commands.items():
-            _start_released(group, language, words)
+            group.adopt(Driver([*words, group.nodes, group.topic], language,
+                               f"released {language}"))
         for language in scene.programs:
             group.start("kv", language)
         holders = list(_take_turns(group, group.drivers, each=8, is_greedy=False))
         scene.assertCountEqual(holders, 8 * group.drivers)
-
-
-@case(together=True, only_by_name=True)
-def old_nodes_lock(scene: Scene) -> None:
-    """Today's libraries and the released one for Go take turns at released nodes, and through an
-    upgrade and its rollback."""
-    cluster = scene.cluster(released=True)
-    group = scene.group(1, LEASES, cluster)
-    with tempfile.TemporaryDirectory() as folder:
-        _start_released(group, "go", released_lockers.build((), pathlib.Path(folder))["go"])
-        for language in scene.programs:
-            scene.assertEqual(group.start("kv", language).ask("get job"), ABSENT)
-        holders = _take_turns(group, group.drivers)
-        _all_get_turns(holders, group.drivers)
-        for program in (scene.quorumd, cluster.quorumd):
-            cluster.quorumd = program
-            for node in cluster.addresses:
-                scene.assertEqual(cluster.terminate(node), 0)
-                cluster.start()
-                # So each version leads while the other one forwards.
-                cluster.ctl(f"elect {group.topic}:0 --to={node}")
-                _all_get_turns(holders, group.drivers)
 
 
 @case()

@@ -3,7 +3,6 @@
 import contextlib
 import dataclasses
 import itertools
-import pathlib
 import tempfile
 import threading
 import unittest
@@ -22,7 +21,7 @@ class Case:
     languages: Sequence[str]
     # True: one run has the drivers of all languages, so that they share a cluster and its faults.
     together: bool
-    # True: the case needs namespaces, or the programs of a release.
+    # True: the case needs namespaces.
     only_by_name: bool
 
 
@@ -46,11 +45,9 @@ class Scene(unittest.TestCase):
     _numbers = itertools.count(1)
     _starting_calm = threading.Lock()
 
-    def __init__(self, calm: Cluster, programs: dict[str, Sequence[str]],
-                 released: pathlib.Path | None = None) -> None:
+    def __init__(self, calm: Cluster, programs: dict[str, Sequence[str]]) -> None:
         super().__init__()
         self.programs = programs
-        self._released = released
         self._calm = calm
         self._groups: list[Group] = []
         self._owned = contextlib.ExitStack()
@@ -75,25 +72,17 @@ class Scene(unittest.TestCase):
         id: str = CLUSTER_ID,
         timeouts: Sequence[str] = PATIENT_NODES,
         tls: bool = False,
-        released: bool = False,
         flags: Sequence[str] = (),
     ) -> Cluster:
-        """Starts a cluster for the faults of this run alone. `released`: of the last release."""
-        assert self._released or not released, "this case needs --released"
-        quorumd = self._released / "quorumd" if released else self._calm.quorumd
+        """Starts a cluster for the faults of this run alone."""
         folder = self._owned.enter_context(tempfile.TemporaryDirectory())
         kind = TlsCluster if tls else RelayedCluster if relayed else Cluster
-        cluster = kind(quorumd, self._calm.quorumctl, folder, nodes, id)
+        cluster = kind(self._calm.quorumd, self._calm.quorumctl, folder, nodes, id)
         cluster.timeouts = timeouts
         # The balancer would move replicas to the nodes that a case has left without one.
         cluster.flags += ["--balance-after-ms=0", *flags]
         self._owned.enter_context(cluster).start()
         return cluster
-
-    @property
-    def quorumd(self) -> str:
-        """The program of today's nodes."""
-        return self._calm.quorumd
 
     def haproxy(self, cluster: Cluster, **settings) -> Haproxy:
         return self._owned.enter_context(contextlib.closing(Haproxy(cluster, **settings)))

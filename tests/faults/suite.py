@@ -48,10 +48,9 @@ Run = Callable[["Suite"], None]
 class Suite(contextlib.ExitStack):
     """The drivers, and the cluster without faults. `generated_stubs.make` must have run."""
 
-    def __init__(self, programs: pathlib.Path, jobs: int = JOBS,
-                 released: pathlib.Path | None = None) -> None:
+    def __init__(self, programs: pathlib.Path, jobs: int = JOBS) -> None:
         super().__init__()
-        self._programs, self._released = programs, released
+        self._programs = programs
         self._folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
         self.calm = self.enter_context(Cluster(
             programs / "service/server/quorumd", programs / "client/quorumctl/quorumctl",
@@ -74,7 +73,7 @@ class Suite(contextlib.ExitStack):
     def play(self, body: Callable[[Scene], None], languages: Sequence[str], planted=False) -> None:
         drivers = {language: self._builder.submit(self._build, language, planted).result()
                    for language in languages}
-        Scene(self.calm, drivers, self._released).play(body)
+        Scene(self.calm, drivers).play(body)
 
     def find_bug(self, language: str) -> None:
         bug = builds.BUGS[language]
@@ -113,8 +112,6 @@ def main() -> int:
     parser.add_argument("cases", nargs="*", help="prefixes of the names of runs; default: all")
     parser.add_argument("--bin", default=f"{generated_stubs.ROOT}/bazel-bin", type=pathlib.Path,
                         help="the programs, in the folders of bazel-bin")
-    parser.add_argument("--released", type=pathlib.Path, metavar="DIR",
-                        help="the folder with quorumd of the last release, for old_nodes")
     parser.add_argument("--language", action="append", choices=LANGUAGES, help="default: all")
     parser.add_argument("--jobs", type=int, default=JOBS, help="the number of runs at a time")
     parser.add_argument("--storm", type=int, metavar="SEED", help="run only a storm")
@@ -132,7 +129,7 @@ def main() -> int:
     failed = 0
     with tempfile.TemporaryDirectory() as stubs:
         generated_stubs.make(stubs)
-        with Suite(options.bin.resolve(), options.jobs, options.released) as suite:
+        with Suite(options.bin.resolve(), options.jobs) as suite:
             for name, future in suite.begin(chosen).items():
                 if (error := future.exception()) is None:
                     print(f"ok {name} ({future.result():.0f} s)", flush=True)

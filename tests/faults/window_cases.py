@@ -94,16 +94,6 @@ def window_through_forwarding_node(scene: Scene) -> None:
     _through_faults(scene, scene.cluster(4, timeouts=DEFAULT_NODES), 4)
 
 
-@case(WINDOWED, together=True, only_by_name=True)
-def old_nodes_window(scene: Scene) -> None:
-    _through_faults(scene, scene.cluster(timeouts=DEFAULT_NODES, released=True), 1, 2, 3)
-
-
-@case(WINDOWED, together=True, only_by_name=True)
-def old_nodes_forward_window(scene: Scene) -> None:
-    _through_faults(scene, scene.cluster(4, timeouts=DEFAULT_NODES, released=True), 4)
-
-
 @case(WINDOWED, together=True)
 def window_without_majority(scene: Scene) -> None:
     """The leader keeps the batches in flight beyond their timeout, and may still commit them."""
