@@ -1,7 +1,7 @@
 #!/usr/bin/env -S python3 -B
 """Counts the test cases of Bazel test targets: count_cases.py --since=TIME [--tags=EXPR] PATTERN...
 
-Prints "N passed, N failed", and fails if a case has failed. Prints each failed target, and each
+Prints "N passed, N failed", and fails if a case has failed. Prints each failed case, and each
 skipped case with its reason, to standard error. Patterns and tags are those of Bazel. If the
 test.xml of a target is older than TIME, the target did not run, for example because it did not
 build. It counts as one failed case. With --list instead of --since, prints the targets' labels.
@@ -10,6 +10,7 @@ build. It counts as one failed case. With --list instead of --since, prints the 
 import argparse
 import glob
 import os
+import re
 import subprocess
 import sys
 import xml.etree.ElementTree as ElementTree
@@ -36,21 +37,33 @@ def why_skipped(case):
     return " ".join(text.split("\n")[1:]).strip() or text.strip() or "no reason given"
 
 
+def name_of(case, report):
+    """After a crash or a timeout, Bazel writes a report of one case, with the test's output. The
+    last case that has begun in that output is the one that did not end."""
+    name = ".".join(filter(None, (case.get("classname"), case.get("name"))))
+    error = case.find("error")
+    if error is None:
+        return name.removeprefix("__main__.")
+    begun = re.findall(r"(?m)^\[ RUN +\] (\S+)|^\w+ \(__main__\.(\S+)\) \.\.\. ",
+                       report.findtext(".//system-out") or "")
+    return error.get("message", name) + (f" in or after {''.join(begun[-1])}" if begun else "")
+
+
 def count_file(path):
-    """Returns (passed, failed, skipped) for one test.xml."""
+    """Returns the number of passed cases, the names of the failed ones, and the number of the
+    skipped ones in one test.xml."""
     try:
-        cases = list(ElementTree.parse(path).iter("testcase"))
+        report = ElementTree.parse(path)
     except ElementTree.ParseError:
-        return 0, 1, 0
-    failed = skipped = 0
+        return 0, ["has an unreadable report"], 0
+    cases, failed, skipped = list(report.iter("testcase")), [], 0
     for case in cases:
         if case.find("failure") is not None or case.find("error") is not None:
-            failed += 1
+            failed.append(name_of(case, report))
         elif case.find("skipped") is not None or case.get("status") == "notrun":
             skipped += 1
-            name = f"{case.get('classname')}.{case.get('name')}"
-            print(f"  skipped: {name}: {why_skipped(case)}", file=sys.stderr)
-    return len(cases) - failed - skipped, failed, skipped
+            print(f"  skipped: {name_of(case, report)}: {why_skipped(case)}", file=sys.stderr)
+    return len(cases) - len(failed) - skipped, failed, skipped
 
 
 def count_target(label, since):
@@ -59,11 +72,15 @@ def count_target(label, since):
     folder = os.path.join(logs, label.lstrip("/").replace(":", "/"))
     reports = glob.glob(os.path.join(folder, "test.xml"))
     reports += glob.glob(os.path.join(folder, "shard_*", "test.xml"))
-    fresh = [path for path in reports if os.path.getmtime(path) >= since]
-    counts = [count_file(path) for path in fresh]
-    passed, failed, skipped = (sum(column) for column in zip(*counts)) if counts else (0, 1, 0)
+    counts = [count_file(path) for path in reports if os.path.getmtime(path) >= since]
+    passed, skipped = (sum(count[column] for count in counts) for column in (0, 2))
+    failed = [name for _, names, _ in counts for name in names]
     # A target without any case tests nothing, so it counts as failed.
-    return (passed, failed, skipped) if passed + failed + skipped else (0, 1, 0)
+    if not (passed or failed or skipped):
+        failed = ["has no case" if counts else "was not built, or has not run"]
+    for name in failed:
+        print(f"  FAIL  {label} {name}", file=sys.stderr)
+    return passed, len(failed), skipped
 
 
 def main():
@@ -82,8 +99,6 @@ def main():
     total = [0, 0, 0]
     for label in targets(patterns, options.tags):
         counts = count_target(label, options.since)
-        if counts[1]:
-            print(f"  failed: {label} ({counts[1]} of {sum(counts)} cases)", file=sys.stderr)
         total = [a + b for a, b in zip(total, counts)]
     passed, failed, skipped = total
     if skipped:

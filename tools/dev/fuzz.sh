@@ -70,6 +70,10 @@ fuzz() {
 
 failed=0
 printf '%-10s %12s %12s %8s\n' target executions "CPU seconds" edges
-for target in "${targets[@]}"; do fuzz "${target}" || failed=$((failed + 1)); done
+for target in "${targets[@]}"; do
+  fuzz "${target}" && continue
+  failed=$((failed + 1))
+  echo "  FAIL  ${target}"
+done
 echo "$((${#targets[@]} - failed)) passed, ${failed} failed"
 ((failed == 0))

@@ -1,6 +1,7 @@
 """Runs stages of stages.txt in the present tree, one after the other: stages.py NAME_OR_TIER...
 
-A failed stage does not stop later ones. The last line is "N passed, N failed".
+A failed stage does not stop later ones. The last lines name each failed test, and end with
+"N passed, N failed".
 """
 
 import contextlib
@@ -16,6 +17,8 @@ import time
 from collections.abc import Iterable
 from pathlib import Path
 from typing import IO
+
+import failed_tests
 
 TABLE = "tools/dev/stages.txt"
 _TIERS = ("test", "gate", "full", "brief", "release", "named")
@@ -48,6 +51,8 @@ class Result:
     failed: int = 0
     skipped: int = 0
     reason: str = ""
+    # The names of the failed tests.
+    failures: list[str] = dataclasses.field(default_factory=list)
 
 
 def parse(table: str) -> list[Stage]:
@@ -106,6 +111,8 @@ def _read_output(lines: IO[str], output: IO[str], result: Result) -> None:
             elif found := re.match(r"(\d+) skipped, ", line):
                 result.skipped += int(found[1])
                 result.reason = last
+            elif name := failed_tests.name_in(line):
+                result.failures.append(name)
     result.reason = result.reason or last.removeprefix("dev: ")
 
 
@@ -151,6 +158,11 @@ def run(stage: Stage, tree: Path, output: IO[str] = sys.stdout) -> Result:
         result.skipped = max(result.skipped, 1)
     elif code != 0 or not result.passed + result.skipped:
         result.failed = max(result.failed, 1)
+    if not result.failed:
+        # A test of a planted bug prints the failure that it expects.
+        result.failures = []
+    elif not result.failures:
+        result.failures = [f"exit code {code}, after the line: {result.reason}"]
     result.seconds = time.monotonic() - began
     result.cpu_seconds = _cpu_seconds(tree) - cpu_before
     print(f"--- {stage.name}: {result.seconds:.0f} s, {result.cpu_seconds:.0f} s of CPU",
@@ -159,7 +171,7 @@ def run(stage: Stage, tree: Path, output: IO[str] = sys.stdout) -> Result:
 
 
 def summarize(results: list[Result]) -> Result:
-    """Prints a table and the reasons of skips, and returns the sums."""
+    """Prints a table, the reasons of skips and the failed tests, and returns the sums."""
     columns = ("seconds", "cpu_seconds", "passed", "failed", "skipped")
     total = Result("all")
     for column in columns:
@@ -171,6 +183,9 @@ def summarize(results: list[Result]) -> Result:
     for one in results:
         if one.skipped:
             print(f"skipped: {one.name}: {one.reason}")
+    for one in results:
+        for name in failed_tests.distinct(one.failures):
+            print(f"failed: {one.name}: {name}")
     print(f"{total.passed} passed, {total.failed} failed")
     return total
 

@@ -20,6 +20,30 @@ EACH_TIER = [(f"{tier[0]} {tier} -", GOOD)
              for tier in ("test", "gate", "full", "brief", "release", "named")]
 # Uses one second of CPU, however busy the machine is.
 BURN = "python3 -c 'import time; any(time.process_time() > 1 for _ in iter(int, 1))'"
+FAILING_CASES = """import unittest
+class A(unittest.TestCase):
+    def test_fails(self): self.fail()
+    def test_passes(self): pass
+    def test_raises(self): raise OSError
+unittest.main()
+"""
+# The outputs of go test, Maven, Bazel's build, the simulator and the fault suite.
+TOOL_FAILURES = {
+    "--- FAIL: TestA (0.00s)\n    --- FAIL: TestA/b (0.00s)\nFAIL\nFAIL\tx/y\t0.003s\n":
+        ["TestA", "TestA/b", "x/y"],
+    "panic: test timed out after 1m0.5s\n\trunning tests:\n\t\tTestHangs (1m0s)\n": ["TestHangs"],
+    "FAIL\tx/y [build failed]\n": ["x/y [build failed]"],
+    "[ERROR] Tests run: 2, Failures: 1, Time elapsed: 0.1 s <<< FAILURE! -- in io.ATest\n"
+    "[ERROR] io.ATest.fails -- Time elapsed: 0.011 s <<< FAILURE!\n"
+    "[ERROR] io.ATest.each(int, String)[2] -- Time elapsed: 0 s <<< ERROR!\n":
+        ["io.ATest.fails", "io.ATest.each"],
+    "[ERROR] /my quorum/src/A.java:[3,9] cannot find symbol\n": ["A.java:[3,9] cannot find symbol"],
+    "ERROR: /my quorum/a/BUILD.bazel:4:18: Compiling a/b.cc failed: (Exit 1): clang failed: x\n":
+        ["Compiling a/b.cc failed"],
+    "FAILED seed 7: two leaders\nFAILED: too many seeds leave checks out: x\n":
+        ["seed 7: two leaders", "too many seeds leave checks out: x"],
+    "ok calm (3 s)\nFAILED storm_go Traceback (most recent call last):\n": ["storm_go"],
+}
 
 
 def hang(name):
@@ -127,6 +151,46 @@ class CiRunTest(TreeCase):
             last, _ = self.run_ci(f"CODE={code} bazel_tests gate -- //a:b", GOOD)
             self.assertEqual(last, expected, self.output)
             self.assertIn("--nocache_test_results", self.output)
+
+    def named_failures(self, command):
+        """The lines before the counts. A stage that passes may print failures too."""
+        self.run_ci(command, f"echo FAILED seed 1: a planted bug; {GOOD}")
+        tail = self.output.rpartition("\n\n")[2].splitlines()
+        self.assertRegex(tail.pop(), r"^\d+ passed, [1-9]\d* failed$")
+        return [line.removeprefix("failed: a: ") for line in tail]
+
+    def test_the_last_lines_name_the_failed_checks_and_python_cases(self):
+        self.write("some_test.py", FAILING_CASES)
+        self.assertEqual(
+            self.named_failures("check one false; check two true; "
+                                "check some_test.py python3 some_test.py; report"),
+            ["one", "some_test.py", "A.test_raises", "A.test_fails"])
+
+    def test_the_last_lines_name_the_failures_of_other_tools(self):
+        for output, names in TOOL_FAILURES.items():
+            self.write("output", output)
+            self.assertEqual(self.named_failures("cat output; false"), names)
+
+    def test_a_stage_that_names_no_test_is_quoted(self):
+        self.assertEqual(self.named_failures("echo no network; exit 2"),
+                         ["exit code 2, after the line: no network"])
+
+    def test_the_last_lines_name_bazels_cases_timeouts_and_unbuilt_targets(self):
+        self.write("bin/bazel", "#!/bin/bash\n[[ $1 != query ]] || exec echo //a:{b,c,d,e}\n"
+                                "echo 'FAIL: test_x (__main__.P.test_x)'; exit 3\n")
+        (self.tree / "bin/bazel").chmod(0o755)
+        self.environment["PATH"] = f"{self.tree}/bin:{self.environment['PATH']}"
+        for target, cases in {
+            "b/shard_1_of_2": '<testcase classname="S" name="Bad"><failure/></testcase>'
+                              '<testcase classname="S" name="Good"/>',
+            "c": '<testcase name="__main__.P.test_x"><failure/></testcase>',
+            "d": '<testcase name="a/d"><error message="Timed out"/></testcase>'
+                 "<system-out>[ RUN      ] S.Quick\n[ RUN      ] S.Hangs\n</system-out>",
+        }.items():
+            self.write(f"bazel-testlogs/a/{target}/test.xml", f"<s>{cases}</s>")
+        self.assertEqual(self.named_failures("bazel_tests gate -- //a:all"), [
+            "//a:b S.Bad", "//a:c P.test_x", "//a:d Timed out in or after S.Hangs",
+            "//a:e was not built, or has not run"])
 
     def cpu_seconds(self, stage):
         return int(re.search(rf"(?m)^--- {stage}: .* (\d+) s of CPU$", self.output)[1])
