@@ -97,7 +97,7 @@ class Parser {
  public:
   explicit Parser(Streams& streams);
 
-  std::variant<CommandLine, ExitCode> Parse(const std::vector<std::string>& words);
+  std::expected<CommandLine, ExitCode> Parse(const std::vector<std::string>& words);
   CommandLine Complete(std::vector<std::string> words);
 
   // The macro CLI11_PARSE calls these two functions. It catches CLI11's exceptions.
@@ -292,25 +292,25 @@ ExitCode Parser::UnknownVerb(const LineScan& scan) {
   return UsageError(why + "there are " + absl::StrJoin(group.Listed(), ", ", name), group.path);
 }
 
-std::variant<CommandLine, ExitCode> Parser::Parse(const std::vector<std::string>& words) {
+std::expected<CommandLine, ExitCode> Parser::Parse(const std::vector<std::string>& words) {
   LineScan scan(globals_, words);
   const bool no_verb = scan.command == nullptr && scan.awaiting == nullptr;
-  if (scan.command == nullptr && !scan.arguments.empty()) return UnknownVerb(scan);
+  if (scan.command == nullptr && !scan.arguments.empty()) return std::unexpected(UnknownVerb(scan));
   const std::string remedy =
       scan.option_in_command.empty()
           ? "if it is an argument, put \"--\" before the first argument"
           : "put \"--\" before the command, and quorumctl's options before that";
   if (!scan.false_help.empty()) {
-    return UsageError(absl::StrCat("\"", scan.false_help, "\" is ambiguous here; ", remedy),
-                      scan.verb->path);
+    return std::unexpected(UsageError(
+        absl::StrCat("\"", scan.false_help, "\" is ambiguous here; ", remedy), scan.verb->path));
   }
   if (scan.given.count("--version") > 0) {
     streams_.out << "quorumctl " << kVersion << " (commit " << BuildCommit() << ")\n";
-    return ExitCode::kDone;
+    return std::unexpected(ExitCode::kDone);
   }
   if (no_verb || scan.given.count("--help") > 0) {
     streams_.out << Help(scan);
-    return ExitCode::kDone;
+    return std::unexpected(ExitCode::kDone);
   }
   if (!scan.option_in_command.empty() && !scan.options_after_end) {
     streams_.err << "warning: \"" << text::Shown(scan.option_in_command)
@@ -327,7 +327,7 @@ std::variant<CommandLine, ExitCode> Parser::Parse(const std::vector<std::string>
     if (!warning.empty()) streams_.err << "warning: " << MessageLine(warning) << "\n";
   }
   if (fault.empty()) fault = CheckLine();
-  if (!fault.empty()) return UsageError(fault, scan.verb->path);
+  if (!fault.empty()) return std::unexpected(UsageError(fault, scan.verb->path));
   if (scan.options_after_end) {
     streams_.err << "warning: the words after \"--\" are read as options; if they are arguments, "
                     "put \"--\" before the first argument\n";
@@ -349,8 +349,8 @@ CommandLine Parser::Complete(std::vector<std::string> words) {
 
 }  // namespace
 
-std::variant<CommandLine, ExitCode> ParseCommandLine(const std::vector<std::string>& words,
-                                                     Streams& streams) {
+std::expected<CommandLine, ExitCode> ParseCommandLine(const std::vector<std::string>& words,
+                                                      Streams& streams) {
   Parser parser(streams);
   if (words.empty() || words.front() != kSuggestVerb) return parser.Parse(words);
   return parser.Complete({words.begin() + 1, words.end()});

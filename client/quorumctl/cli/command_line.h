@@ -4,9 +4,9 @@
 
 #pragma once
 
+#include <expected>
 #include <memory>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "client/credentials.h"
@@ -32,7 +32,7 @@ struct CommandLine {
 
 // Reads the words after the program's name. After it has printed help, the version or a usage
 // error, the result is the exit code.
-std::variant<CommandLine, ExitCode> ParseCommandLine(const std::vector<std::string>& words,
-                                                     Streams& streams);
+std::expected<CommandLine, ExitCode> ParseCommandLine(const std::vector<std::string>& words,
+                                                      Streams& streams);
 
 }  // namespace quorum::client::quorumctl

@@ -1,7 +1,7 @@
 #include "client/quorumctl/cli/quorumctl.h"
 
+#include <expected>
 #include <optional>
-#include <variant>
 
 #include "client/quorum_client.h"
 #include "client/quorumctl/cli/command_line.h"
@@ -21,9 +21,9 @@ constexpr Duration kTypedHandshakeMax = std::chrono::seconds(10);
 }  // namespace
 
 int RunQuorumctl(const std::vector<std::string>& words, Streams& streams) {
-  const std::variant<CommandLine, ExitCode> parsed = ParseCommandLine(words, streams);
-  if (const ExitCode* ended = std::get_if<ExitCode>(&parsed)) return static_cast<int>(*ended);
-  const CommandLine& line = *std::get_if<CommandLine>(&parsed);
+  const std::expected<CommandLine, ExitCode> parsed = ParseCommandLine(words, streams);
+  if (!parsed) return static_cast<int>(parsed.error());
+  const CommandLine& line = *parsed;
   const Globals& globals = line.globals;
   ClientOptions options;
   options.bootstrap = line.bootstrap;

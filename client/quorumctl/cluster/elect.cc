@@ -46,26 +46,30 @@ struct Place {
 };
 using Places = std::vector<Place>;
 
-std::optional<Error> AddPlaces(const std::string& name, const Session& session, Places* places) {
+Result<Places> PlacesOf(const std::string& name, const Session& session) {
   const Result<Topic> topic = session.admin.DescribeTopic(name, session.Call());
   if (!topic.ok()) return topic.error();
+  Places places;
   for (const Topic::Partition& partition : topic.value().partitions()) {
     if (partition.replicas().empty()) continue;
-    places->push_back({{name, partition.partition()}, NodeId(partition.replicas(0).node_id()), {}});
-    if (partition.has_leader_id()) places->back().before = NodeId(partition.leader_id());
+    places.push_back({{name, partition.partition()}, NodeId(partition.replicas(0).node_id()), {}});
+    if (partition.has_leader_id()) places.back().before = NodeId(partition.leader_id());
   }
-  return std::nullopt;
+  return places;
 }
 
-std::optional<Error> AddAllPlaces(const Session& session, Places* places) {
+Result<Places> AllPlaces(const Session& session) {
   const auto topics = session.admin.ListTopics(/*internal=*/false, session.Call());
   if (!topics.ok()) return topics.error();
+  Places all;
   for (const Topic& topic : topics.value()) {
-    std::optional<Error> error = AddPlaces(topic.name(), session, places);
+    const Result<Places> places = PlacesOf(topic.name(), session);
     // NOT_FOUND means that the topic was deleted in the meantime.
-    if (error.has_value() && error->code != google::rpc::NOT_FOUND) return error;
+    if (!places.ok() && places.error().code == google::rpc::NOT_FOUND) continue;
+    if (!places.ok()) return places.error();
+    all.insert(all.end(), places.value().begin(), places.value().end());
   }
-  return std::nullopt;
+  return all;
 }
 
 // Nodes that the controller considers down. A leadership transfer to them would fail, and would
@@ -139,10 +143,11 @@ ExitCode CodeOf(const Places& places, const std::set<NodeId>& dead, const Sessio
 // An empty `topic` stands for all.
 ExitCode ElectPreferred(const std::string& topic, const Session& session) {
   const std::string what = "elect leaders";
-  Places places;
-  const auto unlisted =
-      topic.empty() ? AddAllPlaces(session, &places) : AddPlaces(topic, session, &places);
-  if (unlisted) return session.Fail(CallKind::kRead, what, *unlisted, "quorumctl topic list");
+  Result<Places> listed = topic.empty() ? AllPlaces(session) : PlacesOf(topic, session);
+  if (!listed.ok()) {
+    return session.Fail(CallKind::kRead, what, listed.error(), "quorumctl topic list");
+  }
+  Places& places = listed.value();
   const std::set<NodeId> dead = DeadNodes(session);
   for (int round = 0; round < kRoundsMax; ++round) {
     if (const auto error = ElectRound(dead, session, &places)) {

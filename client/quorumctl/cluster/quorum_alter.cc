@@ -3,11 +3,11 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <expected>
 #include <map>
 #include <optional>
 #include <string>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -135,8 +135,8 @@ struct Assigned {
 };
 
 // Returns the exit code if the verb cannot go on.
-std::variant<Assigned, ExitCode> LookAtTarget(const std::string& what, const Target& target,
-                                              const Session& session) {
+std::expected<Assigned, ExitCode> LookAtTarget(const std::string& what, const Target& target,
+                                               const Session& session) {
   Assigned assigned{PartitionsOf(target)};
   const Result<Topic> topic = session.admin.DescribeTopic(target.topic, session.Call());
   if (topic.ok()) {
@@ -149,14 +149,14 @@ std::variant<Assigned, ExitCode> LookAtTarget(const std::string& what, const Tar
   }
   const Error& error = topic.error();
   if (!target.partition.has_value()) {
-    return session.Fail(CallKind::kRead, what, error, LookAtMoves(target));
+    return std::unexpected(session.Fail(CallKind::kRead, what, error, LookAtMoves(target)));
   }
   // A change of one partition has the exit codes of a change. It reports its own refusal, unless
   // the time-out is used up.
   if (ExitCodeOf(CallKind::kRead, error) != ExitCode::kUnreachable) return assigned;
   const ExitCode code =
       error.origin == Error::Origin::kServer ? ExitCode::kRefused : ExitCode::kUnreachable;
-  return session.Report(what, error, code, LookAtMoves(target));
+  return std::unexpected(session.Report(what, error, code, LookAtMoves(target)));
 }
 
 // Warns in one line, because a topic may have thousands of partitions.
@@ -285,9 +285,9 @@ ExitCode QuorumAlter::Run(Session& session) {
     if (!ends.ok()) return session.Fail(CallKind::kRead, what, ends.error(), LookAtMoves(target));
     changes = ends.value();
   } else {
-    const std::variant<Assigned, ExitCode> looked = LookAtTarget(what, target, session);
-    if (const ExitCode* failed = std::get_if<ExitCode>(&looked)) return *failed;
-    before = std::get<Assigned>(looked);
+    const std::expected<Assigned, ExitCode> looked = LookAtTarget(what, target, session);
+    if (!looked) return looked.error();
+    before = *looked;
     if (const auto code = force ? std::nullopt : RefuseCopies(what, target, replicas, session))
       return *code;
     for (const uint32_t index : before.indexes) {
@@ -313,9 +313,9 @@ ExitCode QuorumAlter::Run(Session& session) {
 ExitCode ChangeVoter::Run(Session& session) {
   const std::string what = absl::StrCat(add ? "add" : "remove", " voter ", node.value(),
                                         add ? " to " : " from ", target.ToString());
-  const std::variant<Assigned, ExitCode> looked = LookAtTarget(what, target, session);
-  if (const ExitCode* failed = std::get_if<ExitCode>(&looked)) return *failed;
-  const Assigned& before = std::get<Assigned>(looked);
+  const std::expected<Assigned, ExitCode> looked = LookAtTarget(what, target, session);
+  if (!looked) return looked.error();
+  const Assigned& before = *looked;
   if (add && !force) {
     if (const auto code = RefuseCopies(what, target, {node}, session)) return *code;
   }

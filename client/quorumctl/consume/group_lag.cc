@@ -30,15 +30,16 @@ void NoteUnread(const Topic& input, uint32_t index, const v1::ReadResponse& page
 
 // Finds the first unread record. The read is linearizable and follows that of the position, so a
 // valid position never lies above its high watermark.
-std::optional<Error> FindFirstUnread(const GroupCalls& calls, const Topic& input, uint32_t index,
-                                     PartitionLag* lag) {
+Result<PartitionLag> FindFirstUnread(const GroupCalls& calls, const Topic& input, uint32_t index,
+                                     const std::optional<GroupPosition>& position) {
+  PartitionLag lag;
   ReadSpec spec{{input.name(), index}};
   spec.max_records = 1;
   spec.linearizable = true;
-  if (lag->position.has_value()) {
-    spec.start = lag->position->offset;
-    spec.topic_id = lag->position->topic_id;
-    spec.last_epoch = lag->position->last_epoch;
+  if (position.has_value()) {
+    spec.start = position->offset;
+    spec.topic_id = position->topic_id;
+    spec.last_epoch = position->last_epoch;
     spec.restored_offsets = spec.topic_id.has_value();
   }
   // A group gets the changes of keys, and not their snapshot.
@@ -50,7 +51,7 @@ std::optional<Error> FindFirstUnread(const GroupCalls& calls, const Topic& input
     if (page.has_snapshot_begin()) {
       const v1::TailResponse::Reset& reset = page.snapshot_begin();
       const Offset snapshot_end(reset.snapshot().end_offset());
-      if (lag->position.has_value()) return PositionRemovedError(snapshot_end, reset.kind());
+      if (position.has_value()) return PositionRemovedError(snapshot_end, reset.kind());
       if (IsCompacted(input)) keys_end = snapshot_end;
     }
     const Offset end(page.high_watermark());
@@ -59,18 +60,18 @@ std::optional<Error> FindFirstUnread(const GroupCalls& calls, const Topic& input
       const std::vector<TailRecord> records = TakeRecords(&batch);
       if (records.empty()) continue;
       if (records[0].offset < keys_end) {
-        lag->snapshot_end = keys_end;
-        lag->gone = ClientError(google::rpc::OUT_OF_RANGE,
-                                absl::StrCat("no position is stored, and the changes below offset ",
-                                             keys_end->value(), " are compacted into a snapshot"));
+        lag.snapshot_end = keys_end;
+        lag.gone = ClientError(google::rpc::OUT_OF_RANGE,
+                               absl::StrCat("no position is stored, and the changes below offset ",
+                                            keys_end->value(), " are compacted into a snapshot"));
       } else {
-        NoteUnread(input, index, page, batch.base_timestamp_ms(), records[0], lag);
+        NoteUnread(input, index, page, batch.base_timestamp_ms(), records[0], &lag);
       }
-      return std::nullopt;
+      return lag;
     }
     if (!ContinueAfter(page, &spec)) {
-      lag->unread = {page.topic_id(), *spec.start, spec.last_epoch};
-      return std::nullopt;
+      lag.unread = {page.topic_id(), *spec.start, spec.last_epoch};
+      return lag;
     }
   }
 }
@@ -142,9 +143,9 @@ std::optional<v1::PartitionOrigin> OriginOf(const Topic& input, uint32_t index) 
 
 PartitionLag MeasureFrom(const GroupCalls& calls, const Topic& input, uint32_t index,
                          const std::optional<GroupPosition>& position) {
-  PartitionLag lag;
+  const Result<PartitionLag> found = FindFirstUnread(calls, input, index, position);
+  PartitionLag lag = found.ok() ? found.value() : PartitionLag{.error = found.error()};
   lag.position = position;
-  lag.error = FindFirstUnread(calls, input, index, &lag);
   if (!position.has_value()) return lag;
   if (!lag.error.has_value()) lag.error = JudgeAsMember(calls, input, index, *position);
   if (lag.error.has_value() && WhyGone(*lag.error).has_value()) std::swap(lag.gone, lag.error);

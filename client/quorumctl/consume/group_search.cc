@@ -122,36 +122,37 @@ void AddStoredNames(GroupCalls& calls, std::vector<Candidate>* candidates) {
   }
 }
 
-// Adds the inputs of the running members that a snapshot of keys may have stopped.
-std::optional<Error> AddMemberNames(const GroupCalls& calls, const Topic& group,
-                                    const ReadableTopics& topics, std::set<std::string>* names) {
+// The inputs of the running members that a snapshot of keys may have stopped.
+Result<std::set<std::string>> InputsOfMembers(const GroupCalls& calls, const Topic& group,
+                                              const ReadableTopics& topics) {
   const Result<v1::Owners> owners =
       Admin(calls.client()).DescribeOwners(group.name(), "", calls.Call());
   if (!owners.ok()) return owners.error();
+  std::set<std::string> names;
   for (const std::string& name : owners.value().groups()) {
     // Any other member has a position, or is a leader whose name happens to be that of a topic.
     const auto known = topics.find(name);
     if (known == topics.end() || !IsCompacted(*known->second)) continue;
-    if (!FindInputFault(*known->second, group.name()).has_value()) names->insert(name);
+    if (!FindInputFault(*known->second, group.name()).has_value()) names.insert(name);
   }
-  return std::nullopt;
+  return names;
 }
 
-// Adds a GroupLag for each of the `names` that is `wanted`, or for all if that is empty.
-std::optional<Error> AddInputs(const GroupCalls& calls, const Topic& group,
-                               const std::set<std::string>& names, const ReadableTopics& topics,
-                               const std::string& wanted, std::vector<GroupLag>* groups) {
-  for (const std::string& name : names) {
+// Adds a GroupLag for each of the candidate's names that is `wanted`, or for all if that is empty.
+void AddInputs(const GroupCalls& calls, const ReadableTopics& topics, const std::string& wanted,
+               Candidate* candidate) {
+  const Topic& group = *candidate->topic;
+  for (const std::string& name : candidate->names) {
     if (!wanted.empty() && name != wanted) continue;
     if (topics.count(name) == 0 || name == group.name()) continue;
     const Result<Topic> input = Admin(calls.client()).DescribeTopic(name, calls.Call());
     if (input.ok()) {
-      groups->push_back({input.value(), group});
+      candidate->groups.push_back({input.value(), group});
     } else if (!IsOutOfSight(input.error())) {
-      return input.error();
+      candidate->error = input.error();
+      return;
     }
   }
-  return std::nullopt;
 }
 
 }  // namespace
@@ -181,15 +182,17 @@ FoundGroups FindGroups(GroupCalls& calls, const std::string& input, const std::s
       one.error = sample.error();
     } else if (sample.value() != PartitionSample::kOtherData) {
       one.sample = sample.value();
-      one.error = AddMemberNames(calls, *one.topic, topics, &one.names);
+      const Result<std::set<std::string>> names = InputsOfMembers(calls, *one.topic, topics);
+      if (names.ok()) {
+        one.names = names.value();
+      } else {
+        one.error = names.error();
+      }
     }
   });
   AddStoredNames(calls, &candidates);
-  calls.ForEach(candidates.size(), [&](size_t at) {
-    Candidate& one = candidates[at];
-    const auto error = AddInputs(calls, *one.topic, one.names, topics, input, &one.groups);
-    if (error.has_value()) one.error = error;
-  });
+  calls.ForEach(candidates.size(),
+                [&](size_t at) { AddInputs(calls, topics, input, &candidates[at]); });
   for (Candidate& one : candidates) {
     for (GroupLag& lag : one.groups) found.groups.push_back(std::move(lag));
     if (!one.error.has_value() || IsOutOfSight(*one.error)) continue;

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <optional>
 #include <string>
 #include <vector>
@@ -96,7 +97,7 @@ struct ShowLag : Command {
 
   bool NamesBoth() const { return !topics.input_name.empty() && !topics.group_name.empty(); }
   // Returns the exit code if a named topic cannot be used.
-  std::optional<ExitCode> Find(Session& session, GroupCalls& calls, FoundGroups* found);
+  std::expected<FoundGroups, ExitCode> Find(Session& session, GroupCalls& calls);
   void Print(const Session& session, const FoundGroups& found, bool has_failed) const;
   // Returns true if there is a problem.
   bool WarnOfProblems(const Session& session, const GroupLag& lag) const;
@@ -127,11 +128,12 @@ std::vector<LagFailure> FailuresIn(const FoundGroups& found) {
   return failures;
 }
 
-std::optional<ExitCode> ShowLag::Find(Session& session, GroupCalls& calls, FoundGroups* found) {
+std::expected<FoundGroups, ExitCode> ShowLag::Find(Session& session, GroupCalls& calls) {
   if (NamesBoth()) {
-    if (const auto failed = topics.Describe(session, /*creates=*/false)) return failed;
-    found->groups.push_back({topics.input, topics.group});
-    return std::nullopt;
+    if (const auto failed = topics.Describe(session, /*creates=*/false)) {
+      return std::unexpected(*failed);
+    }
+    return FoundGroups{.groups = {{topics.input, topics.group}}};
   }
   // A mistyped name must not look like a topic without problems.
   const std::string named = topics.input_name + topics.group_name;
@@ -139,20 +141,23 @@ std::optional<ExitCode> ShowLag::Find(Session& session, GroupCalls& calls, Found
   if (!named.empty()) {
     const Result<Topic> topic = session.admin.DescribeTopic(named, session.Call());
     if (!topic.ok()) {
-      return session.Fail(CallKind::kRead, "lag " + named, topic.error(), "quorumctl status");
+      return std::unexpected(
+          session.Fail(CallKind::kRead, "lag " + named, topic.error(), "quorumctl status"));
     }
     fault = topics.group_name.empty() ? FindInputFault(topic.value(), "")
                                       : FindGroupFault(topic.value());
   }
-  *found = FindGroups(calls, topics.input_name, topics.group_name);
-  if (!found->groups.empty() || !found->failures.empty()) return std::nullopt;
+  FoundGroups found = FindGroups(calls, topics.input_name, topics.group_name);
+  if (!found.groups.empty() || !found.failures.empty()) return found;
   if (fault.has_value()) {
-    return session.Abort(ExitCode::kRefused, "lag " + named, fault->why, fault->advice);
+    return std::unexpected(
+        session.Abort(ExitCode::kRefused, "lag " + named, fault->why, fault->advice));
   }
-  if (topics.group_name.empty()) return std::nullopt;
-  return session.Abort(ExitCode::kNotFound, "lag " + named,
-                       "the group has no position in any topic that you may read",
-                       "name its input too, as in quorumctl lag TOPIC --group=GROUP");
+  if (topics.group_name.empty()) return found;
+  return std::unexpected(
+      session.Abort(ExitCode::kNotFound, "lag " + named,
+                    "the group has no position in any topic that you may read",
+                    "name its input too, as in quorumctl lag TOPIC --group=GROUP"));
 }
 
 void ShowLag::Print(const Session& session, const FoundGroups& found, bool has_failed) const {
@@ -199,19 +204,19 @@ bool ShowLag::WarnOfProblems(const Session& session, const GroupLag& lag) const 
 
 ExitCode ShowLag::Run(Session& session) {
   GroupCalls calls(session.client, session.timeout);
-  FoundGroups found;
-  if (const auto failed = Find(session, calls, &found)) {
+  std::expected<FoundGroups, ExitCode> found = Find(session, calls);
+  if (!found) {
     if (prints_metrics) {
       session.Show(Json(),
                    LagMetrics({}, /*is_complete=*/false, SystemClock().WallTimeMs(), labels));
     }
-    return *failed;
+    return found.error();
   }
-  MeasureGroups(calls, /*with_owners=*/!prints_metrics, &found.groups);
-  const std::vector<LagFailure> failures = FailuresIn(found);
-  Print(session, found, !failures.empty());
+  MeasureGroups(calls, /*with_owners=*/!prints_metrics, &found->groups);
+  const std::vector<LagFailure> failures = FailuresIn(*found);
+  Print(session, *found, !failures.empty());
   bool has_problem = false;
-  for (const GroupLag& lag : found.groups) {
+  for (const GroupLag& lag : found->groups) {
     if (WarnOfProblems(session, lag)) has_problem = true;
   }
   if (failures.empty()) return has_problem ? ExitCode::kUnhealthy : ExitCode::kDone;

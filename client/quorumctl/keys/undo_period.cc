@@ -80,20 +80,21 @@ bool IsRelativeTime(const std::string& time) {
   return text::ParseTime(time, now) != text::ParseTime(time, now + absl::Hours(1));
 }
 
-std::variant<ScannedPeriod, ExitCode> ReadPeriod(const PastKeys& past, const UndoPeriod& asked,
-                                                 const std::string& what) {
+std::expected<ScannedPeriod, ExitCode> ReadPeriod(const PastKeys& past, const UndoPeriod& asked,
+                                                  const std::string& what) {
   const Session& session = past.session;
   const LeadersClock leaders(session, past.target);
   Result<ScannedPeriod> scanned = ScanPeriod(past, asked, leaders);
-  if (!scanned.ok()) return FailRead(session, what, scanned.error(), past.target);
+  if (!scanned.ok()) return std::unexpected(FailRead(session, what, scanned.error(), past.target));
   const int64_t latest_ms = scanned.value().writes.latest_ms();
   const int64_t log_ahead_ms = latest_ms - SystemClock().WallTimeMs();
   if (log_ahead_ms - std::max<int64_t>(0, leaders.ahead_ms()) > kLogAheadMsMax) {
-    return session.Abort(ExitCode::kFailed, what + ": nothing was written",
-                         absl::StrCat("the log's time, ", text::FormatTime(latest_ms),
-                                      ", is over a minute ahead of this machine's clock; after "
-                                      "a clock jump, good and bad writes share one time"),
-                         "check the clocks, or take the old values from quorumctl history");
+    return std::unexpected(
+        session.Abort(ExitCode::kFailed, what + ": nothing was written",
+                      absl::StrCat("the log's time, ", text::FormatTime(latest_ms),
+                                   ", is over a minute ahead of this machine's clock; after "
+                                   "a clock jump, good and bad writes share one time"),
+                      "check the clocks, or take the old values from quorumctl history"));
   }
   if (log_ahead_ms > kLogAheadMsMax && (asked.since_is_relative || asked.until_is_relative)) {
     // By this machine's clock, the period would hold the good writes of another minute.
@@ -103,7 +104,8 @@ std::variant<ScannedPeriod, ExitCode> ReadPeriod(const PastKeys& past, const Und
     session.Warn(absl::StrCat("this machine's clock is ", leaders.ahead_ms(),
                               " ms behind the log's, so ages and now count by the leaders' clock"));
     scanned = ScanPeriod(past, shifted, leaders);
-    if (!scanned.ok()) return FailRead(session, what, scanned.error(), past.target);
+    if (!scanned.ok())
+      return std::unexpected(FailRead(session, what, scanned.error(), past.target));
   } else {
     WarnOfClock(session, asked, leaders, log_ahead_ms);
   }

@@ -6,8 +6,8 @@
 #pragma once
 
 #include <cstdint>
+#include <expected>
 #include <string>
-#include <variant>
 
 #include "client/quorumctl/cli/exit_code.h"
 #include "client/quorumctl/keys/past_keys.h"
@@ -39,7 +39,7 @@ struct ScannedPeriod {
 };
 
 // After a failure, which it explains as one of `what`, it returns the exit code.
-std::variant<ScannedPeriod, ExitCode> ReadPeriod(const PastKeys& past, const UndoPeriod& asked,
-                                                 const std::string& what);
+std::expected<ScannedPeriod, ExitCode> ReadPeriod(const PastKeys& past, const UndoPeriod& asked,
+                                                  const std::string& what);
 
 }  // namespace quorum::client::quorumctl

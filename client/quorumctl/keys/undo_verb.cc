@@ -4,11 +4,11 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <optional>
 #include <set>
 #include <string>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -337,13 +337,12 @@ ExitCode UndoCommand::Run(Session& session) {
                       all || by_prefix(),
                       /*keys_only=*/false,
                       topic.value().topic_id()};
-  const std::variant<ScannedPeriod, ExitCode> read = ReadPeriod(past, period, what);
-  if (const ExitCode* failed = std::get_if<ExitCode>(&read)) return *failed;
-  const ScannedPeriod& scanned = *std::get_if<ScannedPeriod>(&read);
+  const std::expected<ScannedPeriod, ExitCode> scanned = ReadPeriod(past, period, what);
+  if (!scanned) return scanned.error();
   const Result<PastKeys::Entries> old =
-      past.StateBefore(scanned.period.since_ms, &scanned.writes.last());
+      past.StateBefore(scanned->period.since_ms, &scanned->writes.last());
   if (!old.ok()) return FailRead(session, what, old.error(), target);
-  return Undo(*this, topic.value(), past, scanned, old.value()).Run();
+  return Undo(*this, topic.value(), past, *scanned, old.value()).Run();
 }
 
 const Verb<UndoCommand> kUndo("undo", R"(Give keys the values that they had before a mistake.

@@ -5,10 +5,11 @@
 #include <gtest/gtest.h>
 
 #include <cstdlib>
+#include <expected>
+#include <optional>
 #include <sstream>
 #include <string>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "client/quorumctl/cli/command_line.h"
@@ -22,9 +23,14 @@ class CommandLineTest : public QuorumctlTest {
   using Words = std::vector<std::string>;
 
   struct Outcome {
-    std::variant<CommandLine, ExitCode> parsed;
+    std::expected<CommandLine, ExitCode> parsed;
     std::string out;
     std::string err;
+
+    // Empty if the words name a command to run.
+    std::optional<ExitCode> code() const {
+      return parsed ? std::nullopt : std::optional(parsed.error());
+    }
   };
 
   void SetUp() override { unsetenv("QUORUM_BOOTSTRAP"); }
@@ -43,16 +49,14 @@ class CommandLineTest : public QuorumctlTest {
   // Fails the test if the words are a usage error.
   CommandLine Right(const Words& words) const {
     Outcome outcome = Parse(words);
-    CommandLine* line = std::get_if<CommandLine>(&outcome.parsed);
-    EXPECT_NE(line, nullptr) << testing::PrintToString(words) << outcome.err;
-    return line == nullptr ? CommandLine() : std::move(*line);
+    EXPECT_TRUE(outcome.parsed.has_value()) << testing::PrintToString(words) << outcome.err;
+    return std::move(outcome.parsed).value_or(CommandLine());
   }
 
   // The message of a usage error. Fails the test if there is none.
   std::string MistakeOf(const Words& words) const {
     const Outcome outcome = Parse(words);
-    const auto* code = std::get_if<ExitCode>(&outcome.parsed);
-    EXPECT_TRUE(code != nullptr && *code == ExitCode::kUsage) << testing::PrintToString(words);
+    EXPECT_EQ(outcome.code(), ExitCode::kUsage) << testing::PrintToString(words);
     EXPECT_EQ(outcome.out, "") << testing::PrintToString(words);
     return outcome.err;
   }

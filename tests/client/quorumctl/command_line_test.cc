@@ -31,7 +31,7 @@ TEST_F(CommandLineTest, Bootstrap_FlagWinsOverEnvironmentOverDefault) {
   EXPECT_THAT(Right({"topic", "list"}).bootstrap, ElementsAre("env:1"));
   EXPECT_THAT(Right({"--bootstrap=flag:1", "topic", "list"}).bootstrap, ElementsAre("flag:1"));
   setenv("QUORUM_BOOTSTRAP", "nonsense", 1);
-  EXPECT_EQ(std::get<ExitCode>(Parse({"topic", "list"}).parsed), ExitCode::kUsage);
+  EXPECT_EQ(Parse({"topic", "list"}).code(), ExitCode::kUsage);
 }
 
 TEST_F(CommandLineTest, GlobalFlags_StandAnywhere) {
@@ -281,8 +281,7 @@ TEST_F(CommandLineTest, WithoutAVerb_ListsTheVerbs) {
        std::vector<std::vector<std::string>>{{}, {"--timeout=5s"}, {"topic"}, {"-o", "json"}}) {
     const Outcome outcome = Parse(words);
     const std::string text = ::testing::PrintToString(words);
-    ASSERT_TRUE(std::holds_alternative<ExitCode>(outcome.parsed)) << text;
-    EXPECT_EQ(std::get<ExitCode>(outcome.parsed), ExitCode::kDone) << text;
+    EXPECT_EQ(outcome.code(), ExitCode::kDone) << text;
     const bool topic = !words.empty() && words.front() == "topic";
     EXPECT_THAT(outcome.out, HasSubstr(topic ? "\n  create " : "\n  append ")) << text;
     EXPECT_EQ(outcome.err, "") << text;
@@ -318,7 +317,7 @@ TEST_F(CommandLineTest, Mistakes_AreRedOnRequest) {
 
 TEST_F(CommandLineTest, Help_ShowsExamplesBeforeOptionsAndTheExitCodes) {
   const Outcome outcome = Parse({"--help"});
-  EXPECT_EQ(std::get<ExitCode>(outcome.parsed), ExitCode::kDone);
+  EXPECT_EQ(outcome.code(), ExitCode::kDone);
   EXPECT_EQ(outcome.err, "");
   const size_t examples = outcome.out.find("Examples:");
   const size_t options = outcome.out.find("Options:");
@@ -331,7 +330,7 @@ TEST_F(CommandLineTest, Help_ShowsExamplesBeforeOptionsAndTheExitCodes) {
 
 TEST_F(CommandLineTest, HelpOfAVerb_ShowsItsExamples) {
   const Outcome outcome = Parse({"topic", "create", "--help"});
-  EXPECT_EQ(std::get<ExitCode>(outcome.parsed), ExitCode::kDone);
+  EXPECT_EQ(outcome.code(), ExitCode::kDone);
   EXPECT_THAT(outcome.out, HasSubstr("quorumctl topic create orders --partitions=3"));
   EXPECT_THAT(outcome.out, HasSubstr("--replicas"));
 }
@@ -383,7 +382,7 @@ TEST_F(CommandLineTest, EveryVerb_HasHelpWhoseExamplesParse) {
 
 TEST_F(CommandLineTest, Version_IsOneLine) {
   const Outcome outcome = Parse({"--version"});
-  EXPECT_EQ(std::get<ExitCode>(outcome.parsed), ExitCode::kDone);
+  EXPECT_EQ(outcome.code(), ExitCode::kDone);
   EXPECT_THAT(outcome.out, testing::MatchesRegex("quorumctl 0[.]10[.]0 [(]commit [^ ]+[)]\n"));
 }
 
