@@ -49,10 +49,8 @@ std::optional<FatalError> RunRecover(const Flags& flags, const std::vector<std::
 }
 
 std::optional<FatalError> RunFormatOrFounder(const Flags& flags) {
-  FormatConfig config;
-  std::optional<FounderConfig> founder;
-  if (auto error = LoadFormatConfig(flags, &config)) return error;
-  if (auto error = LoadFounderConfig(flags, &founder)) return error;
+  ASSIGN_OR_RETURN(const FormatConfig config, LoadFormatConfig(flags));
+  ASSIGN_OR_RETURN(const auto founder, LoadFounderConfig(flags));
   if (flags.check_config) return CheckedOnly();
   return founder.has_value() ? RunFounder(config, *founder) : RunFormat(config);
 }
@@ -72,20 +70,17 @@ std::optional<FatalError> Run(const CommandLine& line, const Flags& flags) {
                      " argument in addition to its flags; see quorumd --help."));
   }
   if (line.verb == "serve") {
-    ServeConfig config;
-    if (auto error = LoadServeConfig(flags, &config)) return error;
+    ASSIGN_OR_RETURN(const ServeConfig config, LoadServeConfig(flags));
     return flags.check_config ? CheckedOnly() : RunServe(config);
   }
   if (line.verb == "dev") {
-    ServeConfig config;
-    if (auto error = LoadDevConfig(flags, &config)) return error;
+    ASSIGN_OR_RETURN(const ServeConfig config, LoadDevConfig(flags));
     return flags.check_config ? CheckedOnly() : RunDev(config);
   }
   if (line.verb == "idle") return flags.check_config ? CheckedOnly() : RunIdle();
   if (line.verb == "format") return RunFormatOrFounder(flags);
   if (line.verb == "dump") {
-    DumpConfig config;
-    if (auto error = LoadDumpConfig(flags, line.arguments.front(), &config)) return error;
+    ASSIGN_OR_RETURN(const DumpConfig config, LoadDumpConfig(flags, line.arguments.front()));
     return config.subject == DumpSubject::kBackup ? RunRescue(config) : RunDump(config);
   }
   if (line.verb == "verify") {
@@ -135,12 +130,11 @@ int main(int argc, char** argv) {
   google::InitGoogleLogging(argv[0]);
   quorum::server::InstallAssertionExit();
   quorum::server::InstallCrashTrace();
-  quorum::server::CommandLine line;
   quorum::server::Flags flags;
-  const auto error = quorum::server::ParseCommandLine(
-      std::vector<std::string>(argv + 1, argv + argc), &line, &flags);
+  const auto line =
+      quorum::server::ParseCommandLine(std::vector<std::string>(argv + 1, argv + argc), &flags);
   if (flags.json_log) quorum::server::InstallJsonLog();
-  if (error.has_value()) return quorum::server::Report(*error);
-  for (const std::string& warning : line.warnings) LOG(WARNING) << warning;
-  return quorum::server::RunWithCheckedOutput(line, flags);
+  if (!line.has_value()) return quorum::server::Report(line.error());
+  for (const std::string& warning : line->warnings) LOG(WARNING) << warning;
+  return quorum::server::RunWithCheckedOutput(*line, flags);
 }

@@ -67,8 +67,7 @@ std::optional<FatalError> AckedFloor::Fence(const std::string& path, const std::
   return std::nullopt;
 }
 
-std::optional<FatalError> AckedFloor::Open(const std::string& path,
-                                           std::unique_ptr<AckedFloor>* floor) {
+FatalOr<std::unique_ptr<AckedFloor>> AckedFloor::Open(const std::string& path) {
   int descriptor = open(path.c_str(), O_RDWR | O_CLOEXEC);
   // The tools that only read also work on a read-only mount.
   if (descriptor < 0 && errno == EROFS) descriptor = open(path.c_str(), O_RDONLY | O_CLOEXEC);
@@ -94,8 +93,7 @@ std::optional<FatalError> AckedFloor::Open(const std::string& path,
         absl::StrCat(path, " was written by a newer version of quorumd. Start that version."));
   }
   if (!first && !second) return DamageError(kCorrupt, path + " is corrupt. " + kRejoinAdvice);
-  *floor = std::move(opened);
-  return std::nullopt;
+  return opened;
 }
 
 AckedFloor::~AckedFloor() { close(descriptor_); }

@@ -54,8 +54,7 @@ class AckedFloor {
 
   // Opens and reads the file without changing it. ACKED_FLOOR_MISSING if there is none, CORRUPT if
   // no slot is valid, UNKNOWN_VERSION if a slot has another version.
-  static std::optional<FatalError> Open(const std::string& path,
-                                        std::unique_ptr<AckedFloor>* floor);
+  static FatalOr<std::unique_ptr<AckedFloor>> Open(const std::string& path);
 
   // Writes a fence into both slots of the file `path`, and syncs it. `why` is for people; a text
   // that is too long is cut.

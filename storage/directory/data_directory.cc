@@ -99,12 +99,11 @@ std::optional<FatalError> ReplaceFile(const std::string& directory, const std::s
   return SyncDirectory(directory);
 }
 
-std::optional<FatalError> ReadDiskSpace(const std::string& path, DiskSpace* space) {
+FatalOr<DiskSpace> ReadDiskSpace(const std::string& path) {
   struct statvfs info;
   if (statvfs(path.c_str(), &info) != 0) return ErrnoError("Cannot measure the space of", path);
-  space->size = uint64_t{info.f_blocks} * info.f_frsize;
-  space->free = uint64_t{info.f_bavail} * info.f_frsize;
-  return std::nullopt;
+  return DiskSpace{.size = uint64_t{info.f_blocks} * info.f_frsize,
+                   .free = uint64_t{info.f_bavail} * info.f_frsize};
 }
 
 uint64_t SizeOfFiles(const std::string& folder, const std::string& suffix) {
@@ -120,22 +119,21 @@ uint64_t SizeOfFiles(const std::string& folder, const std::string& suffix) {
   return bytes;
 }
 
-std::optional<FatalError> InspectDirectory(const std::string& directory, DirectoryState* state) {
-  *state = DirectoryState::kMissing;
+FatalOr<DirectoryState> InspectDirectory(const std::string& directory) {
   DIR* listing = opendir(directory.c_str());
-  if (listing == nullptr && errno == ENOENT) return std::nullopt;
+  if (listing == nullptr && errno == ENOENT) return DirectoryState::kMissing;
   if (listing == nullptr) return ErrnoError("Cannot list", directory);
-  *state = DirectoryState::kEmpty;
+  DirectoryState state = DirectoryState::kEmpty;
   while (const dirent* entry = readdir(listing)) {
     const std::string name = entry->d_name;
     if (name == "." || name == ".." || name == "lost+found") continue;
-    if (*state == DirectoryState::kEmpty) *state = DirectoryState::kForeign;
+    if (state == DirectoryState::kEmpty) state = DirectoryState::kForeign;
     for (const char* ours : {"lock", "acked_floor", "acked_floor.new", "db"}) {
-      if (name == ours) *state = DirectoryState::kOurs;
+      if (name == ours) state = DirectoryState::kOurs;
     }
   }
   closedir(listing);
-  return std::nullopt;
+  return state;
 }
 
 std::optional<FatalError> MakeDirectory(const std::string& directory) {
@@ -162,8 +160,7 @@ std::optional<FatalError> SyncParentOf(const std::string& directory) {
   return SyncDirectory(parent);
 }
 
-std::optional<FatalError> DirectoryLock::Take(const std::string& directory,
-                                              std::unique_ptr<DirectoryLock>* lock) {
+FatalOr<std::unique_ptr<DirectoryLock>> DirectoryLock::Take(const std::string& directory) {
   const std::string path = LockPath(directory);
   int descriptor = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   // Linux remounts a failing disk read-only, and `dump` must still save its records.
@@ -172,8 +169,7 @@ std::optional<FatalError> DirectoryLock::Take(const std::string& directory,
   // The lock of flock belongs to this open file. So it also keeps out a second user in this
   // process, which the locks of fcntl do not.
   if (flock(descriptor, LOCK_EX | LOCK_NB) == 0) {
-    lock->reset(new DirectoryLock(descriptor));
-    return std::nullopt;
+    return std::unique_ptr<DirectoryLock>(new DirectoryLock(descriptor));
   }
   FatalError error =
       errno == EWOULDBLOCK

@@ -43,7 +43,7 @@ enum class DirectoryState {
   kOurs,
 };
 
-std::optional<FatalError> InspectDirectory(const std::string& directory, DirectoryState* state);
+FatalOr<DirectoryState> InspectDirectory(const std::string& directory);
 
 // Creates the directory and its missing parents, and syncs the parent of each new one.
 std::optional<FatalError> MakeDirectory(const std::string& directory);
@@ -70,7 +70,7 @@ struct DiskSpace {
   uint64_t free = 0;
 };
 
-std::optional<FatalError> ReadDiskSpace(const std::string& path, DiskSpace* space);
+FatalOr<DiskSpace> ReadDiskSpace(const std::string& path);
 
 // The bytes of a data directory, by what holds them.
 struct DiskUse {
@@ -134,8 +134,7 @@ bool WriteAll(int descriptor, absl::string_view bytes, size_t position);
 class DirectoryLock {
  public:
   // LOCKED if the directory is locked already. Creates the lock file if it is missing.
-  static std::optional<FatalError> Take(const std::string& directory,
-                                        std::unique_ptr<DirectoryLock>* lock);
+  static FatalOr<std::unique_ptr<DirectoryLock>> Take(const std::string& directory);
   ~DirectoryLock();
   DirectoryLock(const DirectoryLock&) = delete;
   DirectoryLock& operator=(const DirectoryLock&) = delete;

@@ -30,11 +30,11 @@ void DiskReserve::Restore() {
   // The reserve grows in steps of at least this size, unless less than that is missing.
   constexpr uint64_t kStep = uint64_t{1} << 20;
   if (held_ >= bytes_ || unsupported_) return;
-  DiskSpace space;
-  if (ReadDiskSpace(directory_, &space).has_value()) return;
+  const auto space = ReadDiskSpace(directory_);
+  if (!space.has_value()) return;
   const uint64_t left_free = bytes_ / 2;
-  if (space.free <= left_free) return;
-  const uint64_t wanted = std::min(bytes_, held_ + space.free - left_free);
+  if (space->free <= left_free) return;
+  const uint64_t wanted = std::min(bytes_, held_ + space->free - left_free);
   if (wanted < bytes_ && wanted < held_ + kStep) return;
   if (Allocate(wanted)) held_ = wanted;
 }

@@ -52,17 +52,14 @@ class Engine {
   virtual std::optional<FatalError> CheckAccess(const std::string& /*path*/) const { return {}; }
 
   // Makes an empty database in the folder `path`, which holds none, and opens it for writing.
-  virtual std::optional<FatalError> Create(const std::string& path,
-                                           std::unique_ptr<Database>* database) const = 0;
+  virtual FatalOr<std::unique_ptr<Database>> Create(const std::string& path) const = 0;
 
   // Opens an existing database for reading. Nothing on disk changes.
-  virtual std::optional<FatalError> OpenReadOnly(const std::string& path,
-                                                 std::unique_ptr<Database>* database) const = 0;
+  virtual FatalOr<std::unique_ptr<Database>> OpenReadOnly(const std::string& path) const = 0;
 
   // As OpenReadOnly, for a database that it refuses. The result may lack acknowledged writes, and
   // some of its reads may fail, so no node may start from it.
-  virtual std::optional<FatalError> Salvage(const std::string& path,
-                                            std::unique_ptr<Database>* database) const = 0;
+  virtual FatalOr<std::unique_ptr<Database>> Salvage(const std::string& path) const = 0;
 };
 
 }  // namespace quorum::storage

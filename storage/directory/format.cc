@@ -57,22 +57,18 @@ std::optional<FatalError> CheckParentExists(const std::string& directory) {
 }
 
 // HALF_FORMATTED if the directory is blank or its formatting was interrupted.
-std::optional<FatalError> ReadFormatted(const std::string& directory, const FormatRequest& request,
-                                        const Engine& engine, FormatResult* result) {
-  std::unique_ptr<ReadOnlyStore> store;
-  if (auto error = ReadOnlyStore::OpenUnderLock(directory, engine, &store)) return error;
-  FoundStore found;
-  if (auto error = store->ReadNode(&found)) return error;
+FatalOr<FormatResult> ReadFormatted(const std::string& directory, const FormatRequest& request,
+                                    const Engine& engine) {
+  ASSIGN_OR_RETURN(const auto store, ReadOnlyStore::OpenUnderLock(directory, engine));
+  ASSIGN_OR_RETURN(const FoundStore found, store->ReadNode());
   const NodeIdentity& node = found.store.node;
-  if (auto error = CheckIdentity(node, {request.cluster_id, request.node})) return error;
+  if (auto error = CheckIdentity(node, {request.cluster_id, request.node})) return *error;
   if (request.directory_given && request.directory != node.directory) {
     return IdentityError(kDirectoryMismatch,
                          absl::StrCat("The directory is already formatted, with the directory id ",
                                       node.directory.ToString(), "."));
   }
-  result->already_formatted = true;
-  result->node = node;
-  return std::nullopt;
+  return FormatResult{.already_formatted = true, .node = node};
 }
 
 // Removes the files of an interrupted formatting. The floor is removed last: as long as it exists
@@ -101,8 +97,8 @@ std::optional<FatalError> MakeFloor(const std::string& directory, DirectoryId id
   return SyncDirectory(directory);
 }
 
-std::optional<FatalError> WriteFormat(const std::string& directory, const FormatRequest& request,
-                                      const Engine& engine, FormatResult* result) {
+FatalOr<FormatResult> WriteFormat(const std::string& directory, const FormatRequest& request,
+                                  const Engine& engine) {
   FormatPlan plan;
   plan.identity.cluster_id = request.cluster_id;
   plan.identity.node = request.node;
@@ -111,23 +107,19 @@ std::optional<FatalError> WriteFormat(const std::string& directory, const Format
   plan.initial_voters = request.initial_voters;
   plan.founding_level = kFormatLevelMax;
 
-  if (auto error = MakeDirectory(DatabasePath(directory))) return error;
-  std::unique_ptr<Database> database;
-  if (auto error = engine.Create(DatabasePath(directory), &database)) return error;
+  if (auto error = MakeDirectory(DatabasePath(directory))) return *error;
+  ASSIGN_OR_RETURN(const auto database, engine.Create(DatabasePath(directory)));
   const std::unique_ptr<AtomicWrite> write = database->NewWrite();
   EncodeFormat(plan, write.get());
   const absl::Status status = write->Commit();
   if (!status.ok()) return ErrorOfStatus(status);
-  result->node = plan.identity;
-  return std::nullopt;
+  return FormatResult{.node = plan.identity};
 }
 
 }  // namespace
 
-std::optional<FatalError> LockForFormat(const std::string& directory,
-                                        std::unique_ptr<DirectoryLock>* lock) {
-  DirectoryState state = DirectoryState::kMissing;
-  if (auto error = InspectDirectory(directory, &state)) return error;
+FatalOr<std::unique_ptr<DirectoryLock>> LockForFormat(const std::string& directory) {
+  ASSIGN_OR_RETURN(const DirectoryState state, InspectDirectory(directory));
   if (state == DirectoryState::kForeign) {
     return ConfigError(
         kNotEmpty,
@@ -135,32 +127,30 @@ std::optional<FatalError> LockForFormat(const std::string& directory,
                      " holds files that Quorum did not make. Choose an empty directory."));
   }
   if (state == DirectoryState::kMissing) {
-    if (auto error = CheckParentExists(directory)) return error;
+    if (auto error = CheckParentExists(directory)) return *error;
   }
-  if (auto error = MakeDirectory(directory)) return error;
+  if (auto error = MakeDirectory(directory)) return *error;
   // The administrator may have created the directory a moment ago, without syncing its name.
-  if (auto error = SyncParentOf(directory)) return error;
-  return DirectoryLock::Take(directory, lock);
+  if (auto error = SyncParentOf(directory)) return *error;
+  return DirectoryLock::Take(directory);
 }
 
-std::optional<FatalError> Format(const std::string& directory, const FormatRequest& request,
-                                 const Engine& engine, FormatResult* result) {
-  *result = FormatResult();
-  if (auto error = CheckRequest(request)) return error;
-  std::unique_ptr<DirectoryLock> lock;
-  if (auto error = LockForFormat(directory, &lock)) return error;
-  const std::optional<FatalError> unfinished = ReadFormatted(directory, request, engine, result);
-  if (!unfinished.has_value() || unfinished->reason != kHalfFormatted) return unfinished;
-  if (auto error = RemoveUnfinished(directory)) return error;
-  if (auto error = MakeFloor(directory, request.directory)) return error;
+FatalOr<FormatResult> Format(const std::string& directory, const FormatRequest& request,
+                             const Engine& engine) {
+  if (auto error = CheckRequest(request)) return *error;
+  ASSIGN_OR_RETURN(const auto lock, LockForFormat(directory));
+  FatalOr<FormatResult> existing = ReadFormatted(directory, request, engine);
+  if (existing.has_value() || existing.error().reason != kHalfFormatted) return existing;
+  if (auto error = RemoveUnfinished(directory)) return *error;
+  if (auto error = MakeFloor(directory, request.directory)) return *error;
   const std::string nodes = absl::StrCat(request.founding_nodes, "\n");
-  if (auto error = ReplaceFile(directory, kFoundingNodesFile, nodes)) return error;
-  if (auto error = WriteFormat(directory, request, engine, result)) return error;
-  if (auto error = SyncDirectory(directory)) return error;
+  if (auto error = ReplaceFile(directory, kFoundingNodesFile, nodes)) return *error;
+  ASSIGN_OR_RETURN(FormatResult result, WriteFormat(directory, request, engine));
+  if (auto error = SyncDirectory(directory)) return *error;
   // This must be the last step. Below a floor of 0, any damage counts as an interrupted formatting.
-  std::unique_ptr<AckedFloor> floor;
-  if (auto error = AckedFloor::Open(FloorPath(directory), &floor)) return error;
-  return floor->Raise(1);
+  ASSIGN_OR_RETURN(const auto floor, AckedFloor::Open(FloorPath(directory)));
+  if (auto error = floor->Raise(1)) return *error;
+  return result;
 }
 
 std::optional<uint32_t> ReadFoundingNodes(const std::string& directory) {

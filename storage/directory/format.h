@@ -52,13 +52,12 @@ struct FormatResult {
 
 // The first step of Format: makes the directory if it is missing, and locks it. BAD_REQUEST,
 // NOT_EMPTY or LOCKED.
-std::optional<FatalError> LockForFormat(const std::string& directory,
-                                        std::unique_ptr<DirectoryLock>* lock);
+FatalOr<std::unique_ptr<DirectoryLock>> LockForFormat(const std::string& directory);
 
 // BAD_REQUEST, NOT_EMPTY (the directory holds other files), CLUSTER_MISMATCH, NODE_MISMATCH,
 // DIRECTORY_MISMATCH, LOCKED, or the error of a damaged store.
-std::optional<FatalError> Format(const std::string& directory, const FormatRequest& request,
-                                 const Engine& engine, FormatResult* result);
+FatalOr<FormatResult> Format(const std::string& directory, const FormatRequest& request,
+                             const Engine& engine);
 
 // The number of nodes that the directory's cluster was to begin with, as far as `format` knew.
 // Absent unless a release from 0.10.0 on has formatted the directory. The number is in a file of

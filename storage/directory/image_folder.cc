@@ -116,10 +116,10 @@ void ImageFolder::Remove(const std::string& name) {
 }
 
 uint64_t ImageFolder::Room() const {
-  DiskSpace space;
+  const auto space = ReadDiskSpace(directory_);
   // A write then names the real fault, such as a directory that is gone.
-  if (ReadDiskSpace(directory_, &space).has_value()) return UINT64_MAX;
-  return space.free - std::min(space.free, keep_free_.load());
+  if (!space.has_value()) return UINT64_MAX;
+  return space->free - std::min(space->free, keep_free_.load());
 }
 
 }  // namespace quorum::storage

@@ -2,8 +2,7 @@
 // directory through it before it opens the store for writing. `quorumd dump` and `quorumd verify`
 // read it. Nothing on disk changes.
 //
-//   std::unique_ptr<ReadOnlyStore> store;
-//   if (auto error = ReadOnlyStore::Open(directory, RocksEngine(), &store)) return error;
+//   ASSIGN_OR_RETURN(const auto store, ReadOnlyStore::Open(directory, RocksEngine()));
 //   return DumpNode(store->database(), DumpFormat::kText, print);
 //
 // Thread: the owner's.
@@ -27,15 +26,15 @@ class ReadOnlyStore {
  public:
   // Locks the directory and opens its database. Does not check which node the directory belongs to.
   // A missing or damaged acked floor is not an error yet, see CheckFloor.
-  static std::optional<FatalError> Open(const std::string& directory, const Engine& engine,
-                                        std::unique_ptr<ReadOnlyStore>* store);
+  static FatalOr<std::unique_ptr<ReadOnlyStore>> Open(const std::string& directory,
+                                                      const Engine& engine);
   // As Open, for a caller that holds the directory's lock and keeps it.
-  static std::optional<FatalError> OpenUnderLock(const std::string& directory, const Engine& engine,
-                                                 std::unique_ptr<ReadOnlyStore>* store);
+  static FatalOr<std::unique_ptr<ReadOnlyStore>> OpenUnderLock(const std::string& directory,
+                                                               const Engine& engine);
   // As Open, for tools that read as much as they can. If the engine refuses the database, the store
   // holds the part that is still readable, and damage() has the reason.
-  static std::optional<FatalError> Salvage(const std::string& directory, const Engine& engine,
-                                           std::unique_ptr<ReadOnlyStore>* store);
+  static FatalOr<std::unique_ptr<ReadOnlyStore>> Salvage(const std::string& directory,
+                                                         const Engine& engine);
 
   const Database& database() const { return *database_; }
   const std::optional<FatalError>& damage() const { return damage_; }
@@ -45,11 +44,10 @@ class ReadOnlyStore {
 
   // As ReadNodeRecords, except for a missing formatted marker under a floor above 0. Formatting has
   // finished there, so the database has lost the marker, and the error is BEHIND_ACKED_FLOOR.
-  std::optional<FatalError> ReadNode(FoundStore* result) const;
+  FatalOr<FoundStore> ReadNode() const;
 
   // Everything that a server checks before it writes: identity, fence, floor, then the replicas.
-  std::optional<FatalError> Recover(const ExpectedIdentity& expected, const RecoveryBudget& budget,
-                                    FoundStore* result) const;
+  FatalOr<FoundStore> Recover(const ExpectedIdentity& expected, const RecoveryBudget& budget) const;
 
   // Closes the database, and gives the lock and the floor to the caller.
   void Release(std::unique_ptr<DirectoryLock>* lock, std::unique_ptr<AckedFloor>* floor);
@@ -66,9 +64,7 @@ class ReadOnlyStore {
   std::string directory_;
   // Null if the caller holds the lock.
   std::unique_ptr<DirectoryLock> lock_;
-  std::unique_ptr<AckedFloor> floor_;
-  // Why the acked floor cannot be used; absent if it can.
-  std::optional<FatalError> floor_error_;
+  FatalOr<std::unique_ptr<AckedFloor>> floor_;
   std::optional<FatalError> damage_;
   std::unique_ptr<Database> database_;
 };

@@ -92,8 +92,7 @@ absl::StatusOr<FoundImages> RecoverImages(const Image& database, ImageFiles* fil
 
 std::optional<FatalError> VerifyImages(const Image& database, const ImageFiles& files,
                                        DumpFormat format, const LineSink& sink) {
-  FoundStore found;
-  if (auto error = RecoverImage(database, RecoveryBudget{0, 1}, &found)) return error;
+  ASSIGN_OR_RETURN(FoundStore found, RecoverImage(database, RecoveryBudget{0, 1}));
   const absl::StatusOr<std::vector<ParsedManifestKey>> keys = ListManifests(database);
   if (!keys.ok()) return ErrorOfStatus(keys.status());
   std::set<std::pair<PartitionId, ImageId>> images;

@@ -182,8 +182,7 @@ std::optional<FatalError> CheckHeld(const Image& image, PartitionId partition) {
 }  // namespace
 
 std::optional<FatalError> DumpNode(const Image& image, DumpFormat format, const LineSink& sink) {
-  FoundStore found;
-  if (auto error = ReadNodeRecords(image, &found)) return error;
+  ASSIGN_OR_RETURN(const FoundStore found, ReadNodeRecords(image));
   const NodeIdentity& node = found.store.node;
   FieldLine line(format);
   line.AddText("cluster_id", node.cluster_id);
@@ -298,8 +297,7 @@ std::optional<FatalError> DumpLog(const Image& image, const DumpLogRequest& requ
 std::optional<FatalError> VerifyImage(const Image& image, DumpFormat format, const LineSink& sink) {
   RecoveryBudget everything;
   everything.replica_bytes_min = std::numeric_limits<size_t>::max();
-  FoundStore found;
-  if (auto error = RecoverImage(image, everything, &found)) return error;
+  ASSIGN_OR_RETURN(const FoundStore found, RecoverImage(image, everything));
   int64_t damaged = 0;
   for (const RecoveredReplica& replica : found.store.replicas) {
     if (replica.damage.has_value()) ++damaged;

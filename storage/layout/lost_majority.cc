@@ -207,9 +207,8 @@ Inspection Inspect(const RecoveredStore& store) {
   return inspection;
 }
 
-std::optional<FatalError> PrepareRecovery(const RecoveredStore& store, const RecoveryPlan& plan,
-                                          int64_t now_ms, RecoveryWrite* result) {
-  *result = RecoveryWrite();
+FatalOr<RecoveryWrite> PrepareRecovery(const RecoveredStore& store, const RecoveryPlan& plan,
+                                       int64_t now_ms) {
   if (plan.cluster_id != store.node.cluster_id) {
     return IdentityError(kClusterMismatch,
                          absl::StrCat("The plan is for cluster '", plan.cluster_id,
@@ -223,12 +222,13 @@ std::optional<FatalError> PrepareRecovery(const RecoveredStore& store, const Rec
                      store.node.directory.ToString(),
                      ". Nothing was changed. Apply it only to the inspected directories."));
   }
-  Preparation preparation(store, plan, now_ms, result);
+  RecoveryWrite result;
+  Preparation preparation(store, plan, now_ms, &result);
   for (const PlannedRecovery& planned : plan.partitions) {
-    if (auto error = preparation.Add(planned)) return error;
+    if (auto error = preparation.Add(planned)) return *error;
   }
   preparation.Finish();
-  return std::nullopt;
+  return result;
 }
 
 }  // namespace quorum::storage

@@ -33,7 +33,7 @@ struct RecoveryWrite {
 // `now_ms` is the wall time for the audit records. Errors:
 //   CLUSTER_MISMATCH, DIRECTORY_MISMATCH  the plan is for other directories;
 //   PLAN_OUTDATED                         a replica has changed since its inspection.
-std::optional<FatalError> PrepareRecovery(const RecoveredStore& store, const RecoveryPlan& plan,
-                                          int64_t now_ms, RecoveryWrite* result);
+FatalOr<RecoveryWrite> PrepareRecovery(const RecoveredStore& store, const RecoveryPlan& plan,
+                                       int64_t now_ms);
 
 }  // namespace quorum::storage

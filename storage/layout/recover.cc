@@ -32,16 +32,15 @@ std::string Name(PartitionId partition) {
 }
 
 // Reads one node record. A formatted directory has all of them.
-template <typename T, typename Decode>
-std::optional<FatalError> ReadRecord(const Image& image, absl::string_view key, Decode decode,
-                                     T* result) {
+template <typename T>
+FatalOr<T> ReadRecord(const Image& image, absl::string_view key,
+                      absl::StatusOr<T> (*decode)(ValuePlace, absl::string_view)) {
   auto decoded = ReadValue(image, {ColumnFamily::kDefault, key}, decode);
   if (absl::IsNotFound(decoded.status())) {
     return DamageError(kCorrupt, absl::StrCat("The node record ", key.substr(1), " is missing."));
   }
   if (!decoded.ok()) return ErrorOfStatus(decoded.status());
-  *result = *std::move(decoded);
-  return std::nullopt;
+  return *std::move(decoded);
 }
 
 // Reads one replica record. A damaged bound or log start is damage of that replica only.
@@ -80,21 +79,22 @@ std::optional<FatalError> TakeReplicaRecord(const Cursor& cursor, Births* births
   return std::nullopt;
 }
 
-std::optional<FatalError> ReadReplicaRecords(const Image& image, Births* births) {
+FatalOr<Births> ReadReplicaRecords(const Image& image) {
+  Births births;
   const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kDefault);
   const std::string prefix(1, kReplicaPrefix);
   for (cursor->Seek(prefix); cursor->Valid() && cursor->key().front() == kReplicaPrefix;
        cursor->Next()) {
-    if (auto error = TakeReplicaRecord(*cursor, births)) return error;
+    if (auto error = TakeReplicaRecord(*cursor, &births)) return *error;
   }
   if (!cursor->status().ok()) return ErrorOfStatus(cursor->status());
-  for (const auto& [partition, records] : *births) {
+  for (const auto& [partition, records] : births) {
     if (!records.birth.has_value()) {
       return DamageError(
           kCorrupt, absl::StrCat("The birth record of replica ", Name(partition), " is missing."));
     }
   }
-  return std::nullopt;
+  return births;
 }
 
 std::optional<FatalError> ReadQuorumStates(const Image& image, Births* births) {
@@ -154,7 +154,7 @@ std::optional<FatalError> CheckOwners(const Image& image, ColumnFamily family,
 }
 
 // The two families with the node's records, the births and the votes must be whole.
-std::optional<FatalError> FindDamagedKeys(const Image& image, std::vector<DamagedKeys>* damage) {
+FatalOr<std::vector<DamagedKeys>> FindDamagedKeys(const Image& image) {
   absl::StatusOr<std::vector<DamagedKeys>> found = image.FindDamage();
   if (!found.ok()) return ErrorOfStatus(found.status());
   for (const DamagedKeys& keys : *found) {
@@ -162,8 +162,7 @@ std::optional<FatalError> FindDamagedKeys(const Image& image, std::vector<Damage
       return DamageError(kCorrupt, keys.reason);
     }
   }
-  *damage = *std::move(found);
-  return std::nullopt;
+  return *std::move(found);
 }
 
 void MarkDamagedReplicas(const std::vector<DamagedKeys>& damage, Births* births) {
@@ -178,41 +177,39 @@ void MarkDamagedReplicas(const std::vector<DamagedKeys>& damage, Births* births)
 
 }  // namespace
 
-std::optional<FatalError> ReadNodeRecords(const Image& image, FoundStore* result) {
+FatalOr<FoundStore> ReadNodeRecords(const Image& image) {
   std::string value;
   const absl::Status marker = image.Get(ColumnFamily::kDefault, kFormattedKey, &value);
   if (absl::IsNotFound(marker)) {
     return IdentityError(kHalfFormatted, "Formatting was interrupted. Format the directory again.");
   }
-  uint32_t& level = result->store.format_level;
-  NodeIdentity& node = result->store.node;
-  if (auto error = ReadRecord(image, kFormattedKey, DecodeFormatLevel, &level)) return error;
-  if (auto error = ReadRecord(image, kIdentityKey, DecodeIdentity, &node)) return error;
+  FoundStore result;
+  uint32_t& level = result.store.format_level;
+  NodeIdentity& node = result.store.node;
+  ASSIGN_OR_RETURN(level, ReadRecord(image, kFormattedKey, DecodeFormatLevel));
+  ASSIGN_OR_RETURN(node, ReadRecord(image, kIdentityKey, DecodeIdentity));
   NodeIdentity formatted = node;
   if (level == 0) {
-    if (auto error = ReadRecord(image, kFormattedKey, DecodeIdentity, &formatted)) return error;
+    ASSIGN_OR_RETURN(formatted, ReadRecord(image, kFormattedKey, DecodeIdentity));
   }
   if (formatted.directory != node.directory) {
     return DamageError(kCorrupt,
                        "The records `identity` and `formatted` name different directory ids.");
   }
-  int64_t incarnation = 0;
-  int64_t synced_number = 0;
-  int64_t catalog_position = 0;
-  if (auto error = ReadRecord(image, kIncarnationKey, DecodeNumber, &incarnation)) return error;
-  if (auto error = ReadRecord(image, kSyncedNumberKey, DecodeNumber, &synced_number)) return error;
-  if (auto error = ReadRecord(image, kCatalogPositionKey, DecodeNumber, &catalog_position)) {
-    return error;
-  }
+  ASSIGN_OR_RETURN(const int64_t incarnation, ReadRecord(image, kIncarnationKey, DecodeNumber));
+  ASSIGN_OR_RETURN(const int64_t synced_number, ReadRecord(image, kSyncedNumberKey, DecodeNumber));
+  ASSIGN_OR_RETURN(const int64_t catalog_position,
+                   ReadRecord(image, kCatalogPositionKey, DecodeNumber));
   node.incarnation = Incarnation(static_cast<uint64_t>(incarnation));
-  result->synced_number = static_cast<uint64_t>(synced_number);
-  result->store.catalog_position = Offset(catalog_position);
-  if (auto error = ReadRecoveries(image, &result->store.recoveries)) return error;
+  result.synced_number = static_cast<uint64_t>(synced_number);
+  result.store.catalog_position = Offset(catalog_position);
+  ASSIGN_OR_RETURN(result.store.recoveries, ReadRecoveries(image));
   // Only a founder has the record, and only if its program knew format level 2.
   const auto founded = ReadValue(image, {ColumnFamily::kDefault, kFoundingLevelKey}, DecodeNumber);
   if (!founded.ok() && !absl::IsNotFound(founded.status())) return ErrorOfStatus(founded.status());
-  result->store.founding_level = static_cast<uint32_t>(founded.value_or(0));
-  return ReadStarts(image, level, node.incarnation, &result->starts);
+  result.store.founding_level = static_cast<uint32_t>(founded.value_or(0));
+  ASSIGN_OR_RETURN(result.starts, ReadStarts(image, level, node.incarnation));
+  return result;
 }
 
 std::optional<FatalError> CheckIdentity(const NodeIdentity& found,
@@ -237,32 +234,28 @@ std::optional<FatalError> CheckIdentity(const NodeIdentity& found,
   return std::nullopt;
 }
 
-std::optional<FatalError> RecoverImage(const Image& image, const RecoveryBudget& budget,
-                                       FoundStore* result) {
-  *result = FoundStore();
-  if (auto error = ReadNodeRecords(image, result)) return error;
-  if (auto error = FindDamagedKeys(image, &result->damage)) return error;
-  Births births;
-  if (auto error = ReadReplicaRecords(image, &births)) return error;
-  if (auto error = ReadQuorumStates(image, &births)) return error;
+FatalOr<FoundStore> RecoverImage(const Image& image, const RecoveryBudget& budget) {
+  ASSIGN_OR_RETURN(FoundStore result, ReadNodeRecords(image));
+  ASSIGN_OR_RETURN(result.damage, FindDamagedKeys(image));
+  ASSIGN_OR_RETURN(Births births, ReadReplicaRecords(image));
+  if (auto error = ReadQuorumStates(image, &births)) return *error;
   for (const ColumnFamily family :
        {ColumnFamily::kLog, ColumnFamily::kLeaderEpochs, ColumnFamily::kVoters,
         ColumnFamily::kProducers, ColumnFamily::kSnapshots}) {
-    if (auto error = CheckOwners(image, family, births)) return error;
+    if (auto error = CheckOwners(image, family, births)) return *error;
   }
-  MarkDamagedReplicas(result->damage, &births);
+  MarkDamagedReplicas(result.damage, &births);
   const size_t share = budget.total_bytes / std::max<size_t>(births.size(), 1);
   const size_t tail_bytes = std::max(share, budget.replica_bytes_min);
   for (const auto& [partition, records] : births) {
-    RecoveredReplica replica;
     const size_t divisor =
         records.voter_row_sum.has_value() ? budget.divisor_with_voter_row_sum : 1;
-    if (auto error = RecoverReplica(image, partition, records,
-                                    std::max<size_t>(tail_bytes / divisor, 1), &replica))
-      return error;
-    result->store.replicas.push_back(std::move(replica));
+    ASSIGN_OR_RETURN(
+        RecoveredReplica replica,
+        RecoverReplica(image, partition, records, std::max<size_t>(tail_bytes / divisor, 1)));
+    result.store.replicas.push_back(std::move(replica));
   }
-  return std::nullopt;
+  return result;
 }
 
 }  // namespace quorum::storage

@@ -58,15 +58,13 @@ struct FoundStore {
 
 // Reads the identity, the incarnation, the known starts, the catalog position, and the number of
 // the newest synced write. HALF_FORMATTED if the formatted marker is absent.
-std::optional<FatalError> ReadNodeRecords(const Image& image, FoundStore* result);
+FatalOr<FoundStore> ReadNodeRecords(const Image& image);
 
 // CLUSTER_MISMATCH or NODE_MISMATCH.
 std::optional<FatalError> CheckIdentity(const NodeIdentity& found,
                                         const ExpectedIdentity& expected);
 
-// Fills `result` completely, with the replicas sorted by partition, or returns the reason why the
-// store is unusable.
-std::optional<FatalError> RecoverImage(const Image& image, const RecoveryBudget& budget,
-                                       FoundStore* result);
+// Returns the whole store, with the replicas sorted by partition, or the reason why it is unusable.
+FatalOr<FoundStore> RecoverImage(const Image& image, const RecoveryBudget& budget);
 
 }  // namespace quorum::storage

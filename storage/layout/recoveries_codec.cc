@@ -42,14 +42,13 @@ void EncodeRecoveries(const RecoveryReport& recoveries, OperationSink* sink) {
   sink->Put(kPlace.family, kPlace.key, SealValue(kPlace, message.SerializeAsString()));
 }
 
-std::optional<FatalError> ReadRecoveries(const Image& image, RecoveryReport* recoveries) {
+FatalOr<RecoveryReport> ReadRecoveries(const Image& image) {
   auto read = ReadValue(image, kPlace, [](ValuePlace place, absl::string_view value) {
     return DecodeMessage(place, value, ReportOf);
   });
-  if (absl::IsNotFound(read.status())) return std::nullopt;
+  if (absl::IsNotFound(read.status())) return RecoveryReport();
   if (!read.ok()) return ErrorOfStatus(read.status());
-  *recoveries = *std::move(read);
-  return std::nullopt;
+  return *std::move(read);
 }
 
 }  // namespace quorum::storage

@@ -5,8 +5,6 @@
 
 #pragma once
 
-#include <optional>
-
 #include "base/generation.h"
 #include "storage/layout/image.h"
 #include "storage/layout/store_error.h"
@@ -15,7 +13,7 @@ namespace quorum::storage {
 
 void EncodeRecoveries(const RecoveryReport& recoveries, OperationSink* sink);
 
-// Leaves `recoveries` alone if the store has no such record.
-std::optional<FatalError> ReadRecoveries(const Image& image, RecoveryReport* recoveries);
+// The report is empty if the store has no such record.
+FatalOr<RecoveryReport> ReadRecoveries(const Image& image);
 
 }  // namespace quorum::storage

@@ -231,35 +231,35 @@ absl::Status RebuildLog(const Image& image, const ReplicaRecords& records, size_
 
 }  // namespace
 
-std::optional<FatalError> RecoverReplica(const Image& image, PartitionId partition,
-                                         const ReplicaRecords& records, size_t tail_bytes,
-                                         RecoveredReplica* result) {
-  result->partition = partition;
-  result->election = *records.election;
-  result->tombstone = records.birth->tombstone;
-  if (result->tombstone) return std::nullopt;
-  result->voters = VoterSetHistory(records.birth->initial_voters);
-  const absl::Status status = RebuildLog(image, records, tail_bytes, result);
+FatalOr<RecoveredReplica> RecoverReplica(const Image& image, PartitionId partition,
+                                         const ReplicaRecords& records, size_t tail_bytes) {
+  RecoveredReplica result;
+  result.partition = partition;
+  result.election = *records.election;
+  result.tombstone = records.birth->tombstone;
+  if (result.tombstone) return result;
+  result.voters = VoterSetHistory(records.birth->initial_voters);
+  const absl::Status status = RebuildLog(image, records, tail_bytes, &result);
   if (absl::IsUnimplemented(status)) return ErrorOfStatus(status);
-  if (!status.ok()) result->damage = std::string(status.message());
-  result->log_end = std::max(result->log_end, result->log_start);
-  result->high_watermark_bound =
-      std::clamp(records.high_watermark_bound, result->log_start, result->log_end);
+  if (!status.ok()) result.damage = std::string(status.message());
+  result.log_end = std::max(result.log_end, result.log_start);
+  result.high_watermark_bound =
+      std::clamp(records.high_watermark_bound, result.log_start, result.log_end);
   if (status.ok()) {
-    const absl::Status producers = RecoverProducers(image, result);
+    const absl::Status producers = RecoverProducers(image, &result);
     if (absl::IsUnimplemented(producers)) return ErrorOfStatus(producers);
-    if (!producers.ok()) result->damage = std::string(producers.message());
+    if (!producers.ok()) result.damage = std::string(producers.message());
   }
-  const Epoch last_epoch = EpochAt(*result, kOffsetLimit);
-  if (result->damage.has_value()) DropContradictions(result);
-  if (last_epoch > result->election.epoch) {
+  const Epoch last_epoch = EpochAt(result, kOffsetLimit);
+  if (result.damage.has_value()) DropContradictions(&result);
+  if (last_epoch > result.election.epoch) {
     return DamageError(
         kQuorumStateBehindLog,
         absl::StrCat("The log of replica ", partition.topic.value(), "-", partition.index,
                      " holds epoch ", last_epoch.value(), ", its quorum state only ",
-                     result->election.epoch.value(), ": votes may be forgotten."));
+                     result.election.epoch.value(), ": votes may be forgotten."));
   }
-  return std::nullopt;
+  return result;
 }
 
 }  // namespace quorum::storage

@@ -34,9 +34,8 @@ struct ReplicaRecords {
 
 // Rebuilds one replica. `records` must have a birth and an election. Checks at least the last
 // `tail_bytes` of the log, or all of it. An unknown version, and a log that is newer than its
-// quorum state, are errors of the whole store. Everything else is stored in `result->damage`.
-std::optional<FatalError> RecoverReplica(const Image& image, PartitionId partition,
-                                         const ReplicaRecords& records, size_t tail_bytes,
-                                         RecoveredReplica* result);
+// quorum state, are errors of the whole store. Everything else is stored in the replica's `damage`.
+FatalOr<RecoveredReplica> RecoverReplica(const Image& image, PartitionId partition,
+                                         const ReplicaRecords& records, size_t tail_bytes);
 
 }  // namespace quorum::storage

@@ -67,7 +67,8 @@ std::optional<DirectoryStarts> ParseDirectoryStarts(absl::string_view bytes) {
   return starts;
 }
 
-std::optional<FatalError> ReadOthersStarts(const Image& image, StoredStarts* result) {
+FatalOr<StoredStarts> ReadOthersStarts(const Image& image) {
+  StoredStarts result;
   const absl::string_view prefix = kDirectoryStartsPrefix;
   const std::unique_ptr<Cursor> cursor = image.NewCursor(ColumnFamily::kDefault);
   for (cursor->Seek(prefix); cursor->Valid() && cursor->key().substr(0, prefix.size()) == prefix;
@@ -79,10 +80,10 @@ std::optional<FatalError> ReadOthersStarts(const Image& image, StoredStarts* res
     absl::StatusOr<DirectoryStarts> starts =
         DecodeDirectoryStarts({ColumnFamily::kDefault, cursor->key()}, cursor->value());
     if (!starts.ok()) return ErrorOfStatus(starts.status());
-    result->others[*directory] = *std::move(starts);
+    result.others[*directory] = *std::move(starts);
   }
-  return cursor->status().ok() ? std::nullopt
-                               : std::optional<FatalError>(ErrorOfStatus(cursor->status()));
+  if (!cursor->status().ok()) return ErrorOfStatus(cursor->status());
+  return result;
 }
 
 constexpr ValuePlace kRefusedByPlace{ColumnFamily::kDefault, kRefusedByKey};
@@ -102,14 +103,13 @@ void EncodeRefusedBy(const std::set<ReplicaKey>& voters, OperationSink* sink) {
   sink->Put(place.family, place.key, SealValue(place, message.SerializeAsString()));
 }
 
-std::optional<FatalError> ReadRefusedBy(const Image& image, std::set<ReplicaKey>* voters) {
+FatalOr<std::set<ReplicaKey>> ReadRefusedBy(const Image& image) {
   auto read = ReadValue(image, kRefusedByPlace, [](ValuePlace place, absl::string_view value) {
     return DecodeMessage(place, value, RefusersOf);
   });
-  if (absl::IsNotFound(read.status())) return std::nullopt;
+  if (absl::IsNotFound(read.status())) return {};
   if (!read.ok()) return ErrorOfStatus(read.status());
-  *voters = *std::move(read);
-  return std::nullopt;
+  return *std::move(read);
 }
 
 }  // namespace
@@ -163,26 +163,26 @@ void EncodeKnownStarts(KnownStarts* starts, OperationSink* sink) {
   }
 }
 
-std::optional<FatalError> ReadStarts(const Image& image, uint32_t format_level,
-                                     Incarnation incarnation, StoredStarts* result) {
-  if (auto error = ReadOthersStarts(image, result)) return error;
-  if (auto error = ReadRefusedBy(image, &result->refused_by)) return error;
+FatalOr<StoredStarts> ReadStarts(const Image& image, uint32_t format_level,
+                                 Incarnation incarnation) {
+  ASSIGN_OR_RETURN(StoredStarts result, ReadOthersStarts(image));
+  ASSIGN_OR_RETURN(result.refused_by, ReadRefusedBy(image));
   auto own = ReadValue(image, {ColumnFamily::kDefault, kStartChainKey}, DecodeOwnStarts);
   if (absl::IsNotFound(own.status())) {
     // Each program that raises the level or knows the starts of others also writes the chain.
-    if (format_level > 0 || !result->others.empty()) {
+    if (format_level > 0 || !result.others.empty()) {
       return DamageError(kCorrupt, "The node record chain is missing.");
     }
     // The first release has only counted its starts. The last one begins the chain, because peers
     // ignore a later start that names no earlier one. No peer knows a nonce of it.
-    result->own = StartChain{{}, StartId{incarnation, 0}};
-    result->own_registered = incarnation > Incarnation(0);
-    return std::nullopt;
+    result.own = StartChain{{}, StartId{incarnation, 0}};
+    result.own_registered = incarnation > Incarnation(0);
+    return result;
   }
   if (!own.ok()) return ErrorOfStatus(own.status());
-  result->own = std::move(own->chain);
-  result->own_registered = own->registered;
-  return std::nullopt;
+  result.own = std::move(own->chain);
+  result.own_registered = own->registered;
+  return result;
 }
 
 void BeginOwnStart(Incarnation number, uint64_t nonce, uint64_t last_write, StoredStarts* starts) {

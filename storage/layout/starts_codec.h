@@ -37,8 +37,8 @@ void EncodeKnownStarts(KnownStarts* starts, OperationSink* sink);
 void EncodeOwnStarts(const OwnStarts& own, OperationSink* sink);
 
 // Reads all records about starts. `format_level` and `incarnation` are those of the directory.
-std::optional<FatalError> ReadStarts(const Image& image, uint32_t format_level,
-                                     Incarnation incarnation, StoredStarts* result);
+FatalOr<StoredStarts> ReadStarts(const Image& image, uint32_t format_level,
+                                 Incarnation incarnation);
 
 // Adds the new start of this node's directory after the newest one on disk. `last_write` is the
 // number of the newest synced write there.

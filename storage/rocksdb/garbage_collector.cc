@@ -335,10 +335,11 @@ std::optional<double> GarbageCollector::NextCutoff(bool settled) {
     low = low_;
   }
   const size_t worth = std::max(to_erase, FilesToEmpty(files, log.size, settled, headroom));
-  DiskSpace space;
-  if (worth == 0 || ReadDiskSpace(path_, &space).has_value()) return std::nullopt;
+  if (worth == 0) return std::nullopt;
+  const auto space = ReadDiskSpace(path_);
+  if (!space.has_value()) return std::nullopt;
   const uint64_t wanted = std::max(options_.move_bytes, 4 * log.size);
-  const size_t count = std::min(worth, FilesInOneMove(files, wanted, space.free, headroom, low));
+  const size_t count = std::min(worth, FilesInOneMove(files, wanted, space->free, headroom, low));
   LOG_IF(WARNING, count == 0 && to_erase > 0) << "The disk lacks the free space to erase deleted "
                                                  "values, so max.compaction.lag.ms is not kept.";
   if (count == 0) return std::nullopt;

@@ -48,22 +48,22 @@ class RocksSink : public AtomicWrite {
 class RocksDatabase : public Database {
  public:
   // Creates a database with its column families. There must be none yet.
-  static std::optional<FatalError> Create(const std::string& path, const RocksTuning& tuning,
-                                          const FatalHandler& fatal,
-                                          std::unique_ptr<RocksDatabase>* database);
+  static FatalOr<std::unique_ptr<RocksDatabase>> Create(const std::string& path,
+                                                        const RocksTuning& tuning,
+                                                        const FatalHandler& fatal);
   // Opens an existing one for reading and writing. On return, the content of the WAL is in synced
   // tables, and the blob files that an earlier process has left unfinished are deleted.
-  static std::optional<FatalError> Open(const std::string& path, const RocksTuning& tuning,
-                                        const FatalHandler& fatal,
-                                        std::unique_ptr<RocksDatabase>* database);
+  static FatalOr<std::unique_ptr<RocksDatabase>> Open(const std::string& path,
+                                                      const RocksTuning& tuning,
+                                                      const FatalHandler& fatal);
   // Opens an existing one for reading, after checking that its WAL has no hole (wal_check.h). If a
   // power cut has interrupted the last write, that write is left out, see whole_sizes(). Nothing on
   // disk changes.
-  static std::optional<FatalError> OpenReadOnly(const std::string& path, const RocksTuning& tuning,
-                                                std::unique_ptr<RocksDatabase>* database);
+  static FatalOr<std::unique_ptr<RocksDatabase>> OpenReadOnly(const std::string& path,
+                                                              const RocksTuning& tuning);
   // As Engine::Salvage. The manifest and the WALs are read up to their first damage.
-  static std::optional<FatalError> Salvage(const std::string& path, const RocksTuning& tuning,
-                                           std::unique_ptr<RocksDatabase>* database);
+  static FatalOr<std::unique_ptr<RocksDatabase>> Salvage(const std::string& path,
+                                                         const RocksTuning& tuning);
   ~RocksDatabase() override;
   RocksDatabase(const RocksDatabase&) = delete;
   RocksDatabase& operator=(const RocksDatabase&) = delete;
@@ -101,14 +101,14 @@ class RocksDatabase : public Database {
   RocksDatabase() = default;
 
   // RocksDB sees the log files cut to `sizes`. `wal_filter` may be null.
-  static std::optional<FatalError> OpenAs(Mode mode, const std::string& path,
-                                          const RocksTuning& tuning, const FatalHandler& fatal,
-                                          const WholeSizes& sizes, rocksdb::WalFilter* wal_filter,
-                                          std::unique_ptr<RocksDatabase>* database);
+  static FatalOr<std::unique_ptr<RocksDatabase>> OpenAs(Mode mode, const std::string& path,
+                                                        const RocksTuning& tuning,
+                                                        const FatalHandler& fatal,
+                                                        const WholeSizes& sizes,
+                                                        rocksdb::WalFilter* wal_filter);
   // For kReadOnly and kSalvage.
-  static std::optional<FatalError> OpenToRead(Mode mode, const std::string& path,
-                                              const RocksTuning& tuning,
-                                              std::unique_ptr<RocksDatabase>* database);
+  static FatalOr<std::unique_ptr<RocksDatabase>> OpenToRead(Mode mode, const std::string& path,
+                                                            const RocksTuning& tuning);
 
   WholeSizes whole_sizes_;
   WriteMark last_mark_;

@@ -4,7 +4,6 @@
 
 #include <cerrno>
 #include <filesystem>
-#include <utility>
 
 #include "absl/strings/match.h"
 #include "storage/directory/data_directory.h"
@@ -35,29 +34,18 @@ std::optional<FatalError> RocksEngine::CheckAccess(const std::string& path) cons
   return std::nullopt;
 }
 
-std::optional<FatalError> RocksEngine::Create(const std::string& path,
-                                              std::unique_ptr<Database>* database) const {
-  std::unique_ptr<RocksDatabase> created;
-  if (auto error = RocksDatabase::Create(path, tuning_, DieOf, &created)) return error;
-  *database = std::move(created);
-  return std::nullopt;
+FatalOr<std::unique_ptr<Database>> RocksEngine::Create(const std::string& path) const {
+  return RocksDatabase::Create(path, tuning_, DieOf);
 }
 
-std::optional<FatalError> RocksEngine::OpenReadOnly(const std::string& path,
-                                                    std::unique_ptr<Database>* database) const {
-  std::unique_ptr<RocksDatabase> opened;
-  if (auto error = RocksDatabase::OpenReadOnly(path, tuning_, &opened)) return error;
+FatalOr<std::unique_ptr<Database>> RocksEngine::OpenReadOnly(const std::string& path) const {
+  ASSIGN_OR_RETURN(auto opened, RocksDatabase::OpenReadOnly(path, tuning_));
   if (whole_sizes_ != nullptr) *whole_sizes_ = opened->whole_sizes();
-  *database = std::move(opened);
-  return std::nullopt;
+  return opened;
 }
 
-std::optional<FatalError> RocksEngine::Salvage(const std::string& path,
-                                               std::unique_ptr<Database>* database) const {
-  std::unique_ptr<RocksDatabase> opened;
-  if (auto error = RocksDatabase::Salvage(path, tuning_, &opened)) return error;
-  *database = std::move(opened);
-  return std::nullopt;
+FatalOr<std::unique_ptr<Database>> RocksEngine::Salvage(const std::string& path) const {
+  return RocksDatabase::Salvage(path, tuning_);
 }
 
 }  // namespace quorum::storage

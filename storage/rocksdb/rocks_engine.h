@@ -1,7 +1,6 @@
 // RocksEngine: RocksDB, as storage/directory uses it.
 //
-//   RocksEngine engine;
-//   if (auto error = Format(directory, request, engine, &result)) return error;
+//   ASSIGN_OR_RETURN(const FormatResult result, Format(directory, request, RocksEngine()));
 //
 // Thread: any.
 
@@ -26,12 +25,9 @@ class RocksEngine : public Engine {
 
   bool Exists(const std::string& path) const override;
   std::optional<FatalError> CheckAccess(const std::string& path) const override;
-  std::optional<FatalError> Create(const std::string& path,
-                                   std::unique_ptr<Database>* database) const override;
-  std::optional<FatalError> OpenReadOnly(const std::string& path,
-                                         std::unique_ptr<Database>* database) const override;
-  std::optional<FatalError> Salvage(const std::string& path,
-                                    std::unique_ptr<Database>* database) const override;
+  FatalOr<std::unique_ptr<Database>> Create(const std::string& path) const override;
+  FatalOr<std::unique_ptr<Database>> OpenReadOnly(const std::string& path) const override;
+  FatalOr<std::unique_ptr<Database>> Salvage(const std::string& path) const override;
 
  private:
   const RocksTuning tuning_;

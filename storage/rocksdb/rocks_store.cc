@@ -19,13 +19,13 @@
 namespace quorum::storage {
 namespace {
 
-std::optional<FatalError> ObtainNodeId(const StoreOptions& options, NodeIdentity* node) {
+FatalOr<NodeId> ObtainNodeId(const StoreOptions& options, const NodeIdentity& node) {
   if (options.obtain_node_id == nullptr) {
     return IdentityError(kNodeMismatch, "The directory has no node id yet. Start a server on it.");
   }
-  if (auto error = options.obtain_node_id(node)) return error;
-  CHECK_GE(node->node, NodeId(1));
-  return std::nullopt;
+  ASSIGN_OR_RETURN(const NodeId id, options.obtain_node_id(node));
+  CHECK_GE(id, NodeId(1));
+  return id;
 }
 
 // Writes and syncs the new start of the directory, and raises the floor to that write. The first
@@ -59,21 +59,18 @@ uint64_t OpeningBytesMax(const RocksTuning& tuning) {
 
 }  // namespace
 
-std::optional<FatalError> RocksStore::Open(const StoreOptions& options,
-                                           std::unique_ptr<RocksStore>* store) {
+FatalOr<std::unique_ptr<RocksStore>> RocksStore::Open(const StoreOptions& options) {
   CHECK_NE(options.start_nonce, 0u);
   WholeSizes whole_sizes;
   const RocksEngine engine(options.tuning, &whole_sizes);
-  std::unique_ptr<ReadOnlyStore> found;
-  if (auto error = ReadOnlyStore::Open(options.directory, engine, &found)) return error;
-  FoundStore recovered;
-  if (auto error = found->Recover(options.expected, options.recovery, &recovered)) return error;
+  ASSIGN_OR_RETURN(auto found, ReadOnlyStore::Open(options.directory, engine));
+  ASSIGN_OR_RETURN(FoundStore recovered, found->Recover(options.expected, options.recovery));
   for (const DamagedKeys& keys : recovered.damage) {
     LOG(ERROR) << keys.reason
                << " Rebuilding a replica does not remove a corrupt table, so replace the disk.";
   }
   if (recovered.store.node.node == NodeId(0)) {
-    if (auto error = ObtainNodeId(options, &recovered.store.node)) return error;
+    ASSIGN_OR_RETURN(recovered.store.node.node, ObtainNodeId(options, recovered.store.node));
   }
 
   std::unique_ptr<RocksStore> opened(new RocksStore());
@@ -82,21 +79,18 @@ std::optional<FatalError> RocksStore::Open(const StoreOptions& options,
   found.reset();
   const std::string path = DatabasePath(options.directory);
   // RocksDB does not open a database for writing with an unfinished last write in it.
-  if (auto error = SettleLogFiles(options.tuning.env, path, whole_sizes)) return error;
+  if (auto error = SettleLogFiles(options.tuning.env, path, whole_sizes)) return *error;
   opened->reserve_ =
       std::make_unique<DiskReserve>(options.directory, OpeningBytesMax(options.tuning));
   opened->reserve_->Release();
-  if (auto error =
-          RocksDatabase::Open(path, options.tuning, options.writer.fatal, &opened->database_)) {
-    return error;
-  }
-  FoundStore again;
-  if (auto error = ReadNodeRecords(*opened->database_, &again)) return error;
+  ASSIGN_OR_RETURN(opened->database_,
+                   RocksDatabase::Open(path, options.tuning, options.writer.fatal));
+  ASSIGN_OR_RETURN(const FoundStore again, ReadNodeRecords(*opened->database_));
   // The database must hold exactly what was checked before it was opened for writing.
   CHECK_EQ(again.synced_number, recovered.synced_number);
   if (auto error =
           WriteStart(options.start_nonce, &recovered, opened->database_.get(), floor.get())) {
-    return error;
+    return *error;
   }
   opened->directory_ = options.directory;
   opened->vital_files_.emplace(options.directory, opened->database_.get(),
@@ -119,9 +113,8 @@ std::optional<FatalError> RocksStore::Open(const StoreOptions& options,
                                                       opened->recovered_.starts);
   opened->reader_ =
       std::make_unique<LogReaderThreads>(opened->database_.get(), options.reader_threads);
-  if (auto error = opened->OpenImages(options)) return error;
-  *store = std::move(opened);
-  return std::nullopt;
+  if (auto error = opened->OpenImages(options)) return *error;
+  return opened;
 }
 
 std::optional<FatalError> RocksStore::OpenImages(const StoreOptions& options) {
@@ -160,10 +153,10 @@ void RocksStore::SetHeadroom(uint64_t bytes, bool low) {
 
 std::optional<DiskSpace> RocksStore::WatchDisk() {
   reserve_->Restore();
-  DiskSpace space;
-  if (ReadDiskSpace(directory_, &space).has_value()) return std::nullopt;
-  database_->LimitCompactions(lacks_vital_files_ ? 0 : space.free / 2);
-  return space;
+  const auto space = ReadDiskSpace(directory_);
+  if (!space.has_value()) return std::nullopt;
+  database_->LimitCompactions(lacks_vital_files_ ? 0 : space->free / 2);
+  return *space;
 }
 
 std::vector<std::string> RocksStore::GuardVitalFiles() {
@@ -212,9 +205,9 @@ bool RocksStore::ReplaceWal() {
   rocksdb::DB* const db = database_->db();
   uint64_t bytes = 0;
   CHECK(db->GetAggregatedIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &bytes));
-  DiskSpace space;
+  const auto space = ReadDiskSpace(directory_);
   // A flush that fills the disk is fatal.
-  if (ReadDiskSpace(directory_, &space).has_value() || space.free < 2 * bytes) return false;
+  if (!space.has_value() || space->free < 2 * bytes) return false;
   // RocksDB would keep a WAL without a write.
   const auto written = std::make_shared<std::promise<void>>();
   writer_->Submit(WriteSet(), [written] { written->set_value(); });

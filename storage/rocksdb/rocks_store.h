@@ -58,17 +58,16 @@ struct StoreOptions {
   int reader_threads = 2;
   ImageOptions images;
   // Called only for a directory that was formatted without a node id, while it is locked and before
-  // anything is written. It sets `node->node`, and may block. If it is null, such a directory is
+  // anything is written. It may block. If it is null, such a directory is
   // refused with NODE_MISMATCH.
-  std::function<std::optional<FatalError>(NodeIdentity* node)> obtain_node_id;
+  std::function<FatalOr<NodeId>(const NodeIdentity& node)> obtain_node_id;
 };
 
 class RocksStore {
  public:
   // NOT_FORMATTED, HALF_FORMATTED, LOCKED, CLUSTER_MISMATCH, NODE_MISMATCH, FENCED,
   // BEHIND_ACKED_FLOOR, ACKED_FLOOR_MISSING, CORRUPT, or another reason in store_error.h.
-  static std::optional<FatalError> Open(const StoreOptions& options,
-                                        std::unique_ptr<RocksStore>* store);
+  static FatalOr<std::unique_ptr<RocksStore>> Open(const StoreOptions& options);
   // Completes all submitted writes, answers all queued reads, and unlocks the directory. Nobody may
   // submit or read any more.
   ~RocksStore();

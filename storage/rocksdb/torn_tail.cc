@@ -300,25 +300,25 @@ LogEnd JudgeLogEnd(LogKind kind, absl::string_view bytes, uint64_t* whole_size) 
   return JudgeEnd(kind, bytes, whole);
 }
 
-std::optional<FatalError> ScanLogFiles(rocksdb::Env* env, const std::string& path,
-                                       WholeSizes* sizes) {
+LogScan ScanLogFiles(rocksdb::Env* env, const std::string& path) {
   std::vector<std::string> names;
   // RocksDB reports a folder that cannot be read.
-  if (!env->GetChildren(path, &names).ok()) return std::nullopt;
+  if (!env->GetChildren(path, &names).ok()) return {};
   std::sort(names.begin(), names.end());
   const std::optional<std::string> manifest = CurrentManifest(env, path);
   std::string newest_wal;
   for (const std::string& name : names) {
     if (IsWal(name) && name.size() >= newest_wal.size()) newest_wal = name;
   }
-  std::optional<FatalError> error;
+  LogScan scan;
+  auto& [sizes, error] = scan;
   for (const std::string& name : names) {
     if (!IsWal(name) && name != manifest) continue;
     std::string bytes;
     const rocksdb::Status read = rocksdb::ReadFileToString(env, path + "/" + name, &bytes);
     // A crash may leave stale bytes in a new file. So few cannot hold an acknowledged write.
     if (name == newest_wal && bytes.size() < kWriteSizeMin) bytes.clear();
-    uint64_t& size = (*sizes)[name];
+    uint64_t& size = sizes[name];
     const LogEnd end = JudgeLogEnd(IsWal(name) ? LogKind::kWal : LogKind::kManifest, bytes, &size);
     if (error.has_value()) continue;
     if (!read.ok()) {
@@ -328,7 +328,7 @@ std::optional<FatalError> ScanLogFiles(rocksdb::Env* env, const std::string& pat
           kCorrupt, absl::StrCat("The file ", name, " has a corrupt record at byte ", size, "."));
     }
   }
-  return error;
+  return scan;
 }
 
 std::unique_ptr<rocksdb::Env> WithoutTornTails(rocksdb::Env* env, WholeSizes sizes) {

@@ -47,11 +47,16 @@ LogEnd JudgeLogEnd(LogKind kind, absl::string_view bytes, uint64_t* whole_size =
 // The names of the WALs and of the current manifest, each with the end of its whole records.
 using WholeSizes = std::map<std::string, uint64_t>;
 
-// Reads these files of the database at `path`. CORRUPT if one is damaged, IO_ERROR if one cannot be
-// read; `sizes` is filled in any case. RocksDB must see only the whole records, because it takes
-// some damage for the end of a file, and some unfinished writes for damage.
-std::optional<FatalError> ScanLogFiles(rocksdb::Env* env, const std::string& path,
-                                       WholeSizes* sizes);
+struct LogScan {
+  // Complete also if there is an error.
+  WholeSizes sizes;
+  // CORRUPT if a file is damaged, IO_ERROR if one cannot be read.
+  std::optional<FatalError> error;
+};
+
+// Reads these files of the database at `path`. RocksDB must see only the whole records, because it
+// takes some damage for the end of a file, and some unfinished writes for damage.
+LogScan ScanLogFiles(rocksdb::Env* env, const std::string& path);
 
 // An Env that shows the files of `env` as if they were cut to `sizes`. Nothing on disk changes.
 // `env` must outlive the result.

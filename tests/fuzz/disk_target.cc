@@ -246,21 +246,20 @@ Rewritten OpenRows(absl::string_view input) {
   DumpNode(store, DumpFormat::kText, CheckLine);
   DumpQuorumState(store, std::nullopt, DumpFormat::kText, CheckLine);
   const bool verified = !VerifyImage(store, DumpFormat::kJson, CheckLine).has_value();
-  FoundStore found;
-  if (RecoverImage(store, {}, &found).has_value()) {
+  const FatalOr<FoundStore> found = RecoverImage(store, {});
+  if (!found.has_value()) {
     CHECK(!verified);
     return std::nullopt;
   }
-  for (const RecoveredReplica& replica : found.store.replicas) CheckReplica(store, replica);
-  RecoverAlone(store, found.store);
+  for (const RecoveredReplica& replica : found->store.replicas) CheckReplica(store, replica);
+  RecoverAlone(store, found->store);
   return verified ? std::string(input) : Rewritten();
 }
 
 std::vector<Parser> DiskParsers() {
   const LogStart start = fuzz::SampleStart();
   const MemoryImage store = fuzz::SampleStore();
-  FoundStore found;
-  CHECK(!RecoverImage(store, {}, &found).has_value());
+  const auto found = RecoverImage(store, {}).value();
   const ElectionState election{Epoch(3), KeyOf(2), KeyOf(3), start.point(), true};
   const auto encode_own_starts = [](ValuePlace place, const OwnStarts& own) {
     return EncodeOwnStarts(place, own);

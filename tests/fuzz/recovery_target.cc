@@ -124,8 +124,7 @@ std::string SampleManifest() {
 
 std::vector<Parser> Parsers() {
   const storage::MemoryImage store = SampleStore();
-  storage::FoundStore found;
-  CHECK(!RecoverImage(store, {}, &found).has_value());
+  const auto found = RecoverImage(store, {}).value();
   const auto rewrite_plan = [store, found](absl::string_view input) -> Rewritten {
     ReadFile(ReadRecoveryPlan, input).IgnoreError();
     const auto plan = ReadFile(ReadRecoveryPlan, WithDigest(input));

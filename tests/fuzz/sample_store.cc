@@ -75,12 +75,10 @@ storage::MemoryImage SampleStore() {
 
 bool ApplyPlan(const RecoveryPlan& plan, const storage::RecoveredStore& recovered,
                storage::MemoryImage store) {
-  storage::RecoveryWrite write;
-  if (PrepareRecovery(recovered, plan, 0, &write).has_value()) return false;
-  EncodeWriteSet(write.writes, &store);
-  storage::FoundStore after;
-  const auto error = RecoverImage(store, {}, &after);
-  CHECK(!error.has_value()) << error->message;
+  const auto write = PrepareRecovery(recovered, plan, 0);
+  if (!write.has_value()) return false;
+  EncodeWriteSet(write->writes, &store);
+  const auto after = RecoverImage(store, {}).value();
   CHECK_EQ(after.store.replicas.size(), recovered.replicas.size());
   for (size_t i = 0; i < recovered.replicas.size(); ++i) {
     const storage::RecoveredReplica& replica = after.store.replicas[i];
@@ -89,8 +87,7 @@ bool ApplyPlan(const RecoveryPlan& plan, const storage::RecoveredStore& recovere
     CHECK(recovered.replicas[i].damage.has_value() || !replica.damage.has_value())
         << *replica.damage;
   }
-  CHECK(!PrepareRecovery(after.store, plan, 0, &write).has_value());
-  CHECK(write.writes.empty());
+  CHECK(PrepareRecovery(after.store, plan, 0).value().writes.empty());
   return true;
 }
 

@@ -81,46 +81,46 @@ std::string LastValue(const PlacedSettings& settings, const std::string& name) {
 }
 
 // A doubtful value is refused before it gets onto a disk. A node that exists only warns of it.
-std::optional<FatalError> JudgeDoubts(const PlacedSettings& settings,
-                                      std::vector<std::string>* warnings) {
+FatalOr<std::vector<std::string>> JudgeDoubts(const PlacedSettings& settings) {
+  std::vector<std::string> warnings;
   for (const PlacedSetting& setting : settings) {
     if (setting.doubt.empty()) continue;
     const std::string message =
         absl::StrCat(setting.Place(), "The value ", text::Shown(*setting.value), " of ",
                      DashedName(setting.name), " looks like a mistake: ", setting.doubt,
                      ". If you mean exactly this value, put it in single quotes.");
-    if (warnings->empty() && !IsFormatted(LastValue(settings, "data_dir"))) {
+    if (warnings.empty() && !IsFormatted(LastValue(settings, "data_dir"))) {
       return ConfigError(kBadFlag, message);
     }
-    warnings->push_back(message);
+    warnings.push_back(message);
   }
-  return std::nullopt;
+  return warnings;
 }
 
 }  // namespace
 
-std::optional<FatalError> ParseCommandLine(const std::vector<std::string>& arguments,
-                                           CommandLine* result, Flags* flags) {
-  *result = CommandLine();
+FatalOr<CommandLine> ParseCommandLine(const std::vector<std::string>& arguments, Flags* flags) {
+  CommandLine result;
   const std::vector<Flag> table = AllFlags(flags);
   PlacedSettings settings;
   for (size_t index = 0; index < arguments.size(); ++index) {
     const std::string& argument = arguments[index];
-    result->help = argument == "--help" || argument == "-h" || argument == "help";
-    result->version = argument == "--version";
-    if (result->help || result->version) break;
+    result.help = argument == "--help" || argument == "-h" || argument == "help";
+    result.version = argument == "--version";
+    if (result.help || result.version) break;
     if (argument.size() > 1 && argument[0] == '-') {
-      if (auto error = AddFlag(arguments, &index, table, &settings)) return error;
-    } else if (!std::exchange(result->verb_given, true)) {
-      result->verb = absl::AsciiStrToLower(argument);
+      if (auto error = AddFlag(arguments, &index, table, &settings)) return *error;
+    } else if (!std::exchange(result.verb_given, true)) {
+      result.verb = absl::AsciiStrToLower(argument);
     } else {
       // The first argument of a verb is a keyword too.
-      result->arguments.push_back(result->arguments.empty() ? absl::AsciiStrToLower(argument)
-                                                            : argument);
+      result.arguments.push_back(result.arguments.empty() ? absl::AsciiStrToLower(argument)
+                                                          : argument);
     }
   }
-  if (auto error = SetFlags(settings, flags)) return error;
-  return JudgeDoubts(settings, &result->warnings);
+  if (auto error = SetFlags(settings, flags)) return *error;
+  ASSIGN_OR_RETURN(result.warnings, JudgeDoubts(settings));
+  return result;
 }
 
 }  // namespace quorum::server

@@ -36,7 +36,6 @@ struct CommandLine {
 
 // Sets the given flags in `flags`, up to the first error.
 // Returns USAGE for a malformed command line, BAD_FLAG for a value that a flag does not accept.
-std::optional<FatalError> ParseCommandLine(const std::vector<std::string>& arguments,
-                                           CommandLine* result, Flags* flags);
+FatalOr<CommandLine> ParseCommandLine(const std::vector<std::string>& arguments, Flags* flags);
 
 }  // namespace quorum::server

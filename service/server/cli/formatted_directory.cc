@@ -15,13 +15,10 @@ namespace quorum::server {
 namespace {
 
 bool HasIdentity(const std::string& data_dir) {
-  std::unique_ptr<storage::ReadOnlyStore> store;
-  storage::FoundStore found;
-  std::optional<FatalError> error =
-      storage::ReadOnlyStore::Open(data_dir, storage::RocksEngine(), &store);
-  if (!error.has_value()) error = store->ReadNode(&found);
-  return !error.has_value() ||
-         (error->reason != storage::kNotFormatted && error->reason != storage::kHalfFormatted);
+  const auto found = storage::ReadOnlyStore::Open(data_dir, storage::RocksEngine())
+                         .and_then([](const auto& store) { return store->ReadNode(); });
+  return found.has_value() || (found.error().reason != storage::kNotFormatted &&
+                               found.error().reason != storage::kHalfFormatted);
 }
 
 }  // namespace

@@ -67,13 +67,13 @@ class Founder {
       : format_(format), config_(config) {}
 
   // Waits for a decision if the directory is blank.
-  std::optional<FatalError> Format(storage::FormatResult* result) {
+  FatalOr<storage::FormatResult> Format() {
     if (!IsFormatted(format_.data_dir)) {
-      if (auto error = Decide()) return error;
+      if (auto error = Decide()) return *error;
     }
-    if (auto error = FormatDirectory(format_, result)) return error;
+    ASSIGN_OR_RETURN(storage::FormatResult result, FormatDirectory(format_));
     std::remove(ClaimPath().c_str());
-    return std::nullopt;
+    return result;
   }
 
   // True if the directory has made the marker in this run, or found its own.
@@ -85,8 +85,7 @@ class Founder {
   // Turns the request into a bootstrap, or leaves it a join.
   std::optional<FatalError> Decide() {
     // The lock comes first, so that a wrong directory is refused before any wait.
-    std::unique_ptr<storage::DirectoryLock> lock;
-    if (auto error = storage::LockForFormat(format_.data_dir, &lock)) return error;
+    ASSIGN_OR_RETURN(const auto lock, storage::LockForFormat(format_.data_dir));
     if (auto error = storage::CheckReadable(ClaimPath())) return error;
     std::string claim;
     std::ifstream(ClaimPath()) >> claim;
@@ -97,7 +96,7 @@ class Founder {
       BootstrapEvidence evidence = Gather();
       BootstrapStep step = DecideBootstrap(evidence);
       if (step.kind == BootstrapStep::Kind::kCreateMarker) {
-        if (auto error = MakeMark(std::move(evidence), &step)) return error;
+        ASSIGN_OR_RETURN(step, MakeMark(std::move(evidence)));
       }
       if (step.kind == BootstrapStep::Kind::kWait) {
         LOG_IF(WARNING, notice.IsDue(clock_.Now(), step.why))
@@ -124,25 +123,24 @@ class Founder {
     return evidence;
   }
 
-  // Sets the step that follows. After a failure, the next round reads what has become of the
+  // Returns the step that follows. After a failure, the next round reads what has become of the
   // marker.
-  std::optional<FatalError> MakeMark(BootstrapEvidence evidence, BootstrapStep* step) {
+  FatalOr<BootstrapStep> MakeMark(BootstrapEvidence evidence) {
     if (claimed_.IsZero()) {
       claimed_ = DrawDirectoryId();
       if (auto error = storage::ReplaceFile(format_.data_dir, kClaimFile, claimed_.ToString())) {
-        return error;
+        return *error;
       }
     }
     const absl::Status made = CreateMarker(*config_.mark, format_.request.cluster_id, claimed_);
     if (!made.ok()) {
-      *step = {BootstrapStep::Kind::kWait,
-               absl::StrCat("the mark ", config_.mark->name, " cannot be made: ", made.message())};
-      return std::nullopt;
+      return BootstrapStep{
+          BootstrapStep::Kind::kWait,
+          absl::StrCat("the mark ", config_.mark->name, " cannot be made: ", made.message())};
     }
     evidence.claimed = claimed_;
     evidence.mark = {config_.mark->name, MarkerState::Kind::kPresent, claimed_};
-    *step = DecideBootstrap(evidence);
-    return std::nullopt;
+    return DecideBootstrap(evidence);
   }
 
   void RequestFounding() {
@@ -177,13 +175,12 @@ void MarkExistingCluster(const MarkerLocation& place, const storage::NodeIdentit
 std::optional<FatalError> RunFounder(const FormatConfig& format, const FounderConfig& config) {
   BlockStopSignals();
   Founder founder(format, config);
-  storage::FormatResult result;
-  std::optional<FatalError> error;
-  RunUntilSignal([&] { error = founder.Format(&result); });
-  if (error.has_value()) return error;
-  PrintFormatted(result);
+  FatalOr<storage::FormatResult> result;
+  RunUntilSignal([&] { result = founder.Format(); });
+  if (!result.has_value()) return result.error();
+  PrintFormatted(*result);
   if (!config.mark.has_value() || founder.marked()) return std::nullopt;
-  RunUntilSignal([&] { MarkExistingCluster(*config.mark, result.node); }, kLateMarkTime,
+  RunUntilSignal([&] { MarkExistingCluster(*config.mark, result->node); }, kLateMarkTime,
                  [&] {
                    WarnOfMissingMark(*config.mark, "the apiserver does not answer");
                    EndOfStop();

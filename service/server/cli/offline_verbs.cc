@@ -39,11 +39,11 @@ bool HaveSameAdmins(const SecurityFile& a, const SecurityFile& b) {
 std::optional<FatalError> StoreFirstAdmins(const FormatConfig& config) {
   const SecurityFile wanted =
       config.request.initial_voters.has_value() ? config.security : SecurityFile();
-  SecurityFile stored;
   // `serve` reports a damaged file of a formatted directory, and a blank one gets a new file.
-  const bool whole = !LoadSecurityFile(config.data_dir, &stored).has_value();
+  const FatalOr<SecurityFile> stored = LoadSecurityFile(config.data_dir);
   // A repeated command ends here, so that it does not open the database once more.
-  if (whole && (HaveSameAdmins(stored, wanted) || HaveSameAdmins(stored, config.security))) {
+  if (stored.has_value() &&
+      (HaveSameAdmins(*stored, wanted) || HaveSameAdmins(*stored, config.security))) {
     return std::nullopt;
   }
   if (IsFormatted(config.data_dir)) {
@@ -52,8 +52,7 @@ std::optional<FatalError> StoreFirstAdmins(const FormatConfig& config) {
            "already. Use `quorumctl access grant`";
     return std::nullopt;
   }
-  std::unique_ptr<storage::DirectoryLock> lock;
-  if (auto error = storage::LockForFormat(config.data_dir, &lock)) return error;
+  ASSIGN_OR_RETURN(const auto lock, storage::LockForFormat(config.data_dir));
   return SaveSecurityFile(config.data_dir, wanted);
 }
 
@@ -62,11 +61,9 @@ void PrintLine(const std::string& line) { std::cout << line << "\n"; }
 // Prints the snapshot with --snapshot. Otherwise says that the dump lacks it.
 std::optional<FatalError> DumpSnapshot(const DumpConfig& config, const storage::Image& database,
                                        PartitionId partition) {
-  storage::FoundStore found;
-  if (auto error = storage::RecoverImage(database, {0, 1}, &found)) {
-    return config.snapshot ? error : std::nullopt;
-  }
-  for (const storage::RecoveredReplica& replica : found.store.replicas) {
+  const auto found = storage::RecoverImage(database, {0, 1});
+  if (!found.has_value()) return config.snapshot ? std::optional(found.error()) : std::nullopt;
+  for (const storage::RecoveredReplica& replica : found->store.replicas) {
     const ImageId& image = replica.start.image;
     if (replica.partition != partition || !image.IsStored()) continue;
     if (!config.snapshot) {
@@ -128,11 +125,11 @@ std::optional<FatalError> Dump(const DumpConfig& config, const storage::ReadOnly
 
 }  // namespace
 
-std::optional<FatalError> FormatDirectory(FormatConfig config, storage::FormatResult* result) {
+FatalOr<storage::FormatResult> FormatDirectory(FormatConfig config) {
   storage::FormatRequest& request = config.request;
   if (request.directory.IsZero()) request.directory = DrawDirectoryId();
-  if (auto error = StoreFirstAdmins(config)) return error;
-  return storage::Format(config.data_dir, request, storage::RocksEngine(), result);
+  if (auto error = StoreFirstAdmins(config)) return *error;
+  return storage::Format(config.data_dir, request, storage::RocksEngine());
 }
 
 void PrintFormatted(const storage::FormatResult& result) {
@@ -143,26 +140,22 @@ void PrintFormatted(const storage::FormatResult& result) {
 }
 
 std::optional<FatalError> RunFormat(const FormatConfig& config) {
-  storage::FormatResult result;
-  if (auto error = FormatDirectory(config, &result)) return error;
+  ASSIGN_OR_RETURN(const storage::FormatResult result, FormatDirectory(config));
   PrintFormatted(result);
   return std::nullopt;
 }
 
 std::optional<FatalError> RunDump(const DumpConfig& config) {
-  std::unique_ptr<storage::ReadOnlyStore> store;
-  if (auto error =
-          storage::ReadOnlyStore::Salvage(config.data_dir, storage::RocksEngine(), &store)) {
-    return error;
-  }
+  ASSIGN_OR_RETURN(const auto store,
+                   storage::ReadOnlyStore::Salvage(config.data_dir, storage::RocksEngine()));
   std::optional<FatalError> error = Dump(config, *store);
   std::cout << std::flush;
   if (const std::optional<FatalError>& damage = store->damage()) {
     return DamageError(damage->reason, damage->message + " The output may be incomplete.");
   }
   // The dump shows all that the database has, so a loss that only the floor shows is no failure.
-  storage::FoundStore found;
-  const auto lost = store->ReadNode(&found).has_value() ? std::nullopt : store->CheckFloor(found);
+  const auto found = store->ReadNode();
+  const auto lost = found.has_value() ? store->CheckFloor(*found) : std::nullopt;
   if (lost.has_value()) std::cerr << "WARNING " << *lost << "\n";
   return error;
 }

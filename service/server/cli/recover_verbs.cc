@@ -33,33 +33,30 @@ namespace quorum::server {
 namespace {
 
 // Makes the checks of a server's start, because a directory that cannot start is no survivor.
-std::optional<FatalError> ReadStore(const std::string& directory, storage::FoundStore* found) {
-  std::unique_ptr<storage::ReadOnlyStore> store;
-  if (auto error = storage::ReadOnlyStore::Open(directory, storage::RocksEngine(), &store)) {
-    return error;
-  }
-  if (auto error = store->ReadNode(found)) return error;
-  const storage::ExpectedIdentity own{found->store.node.cluster_id, found->store.node.node};
+FatalOr<storage::FoundStore> ReadStore(const std::string& directory) {
+  ASSIGN_OR_RETURN(const auto store,
+                   storage::ReadOnlyStore::Open(directory, storage::RocksEngine()));
+  ASSIGN_OR_RETURN(const storage::FoundStore found, store->ReadNode());
+  const storage::ExpectedIdentity own{found.store.node.cluster_id, found.store.node.node};
   if (own.node < NodeId(1)) {
     return ConfigError(storage::kBadRequest,
                        "The directory has no node id yet, so it holds no replica. Leave it out.");
   }
-  return store->Recover(own, storage::RecoveryBudget(), found);
+  return store->Recover(own, storage::RecoveryBudget());
 }
 
-std::optional<FatalError> OpenForWriting(const std::string& directory,
-                                         const storage::NodeIdentity& node, const Clock& clock,
-                                         std::unique_ptr<storage::RocksStore>* store) {
+FatalOr<std::unique_ptr<storage::RocksStore>> OpenForWriting(const std::string& directory,
+                                                             const storage::NodeIdentity& node,
+                                                             const Clock& clock) {
   storage::StoreOptions options;
   options.directory = directory;
   options.expected = {node.cluster_id, node.node};
   options.writer.clock = &clock;
   options.start_nonce = DrawSeed();
-  return storage::RocksStore::Open(options, store);
+  return storage::RocksStore::Open(options);
 }
 
-std::optional<FatalError> ReadPlan(const std::string& plan_file, uint64_t accept_loss,
-                                   RecoveryPlan* plan) {
+FatalOr<RecoveryPlan> ReadPlan(const std::string& plan_file, uint64_t accept_loss) {
   const bool piped = plan_file == "-";
   const absl::StatusOr<std::unique_ptr<text::DescriptorSource>> source =
       piped ? std::make_unique<text::DescriptorSource>(STDIN_FILENO)
@@ -79,34 +76,27 @@ std::optional<FatalError> ReadPlan(const std::string& plan_file, uint64_t accept
                        "accept that, give --accept-loss with the number that `quorumctl recover "
                        "plan` has printed for this plan.");
   }
-  *plan = *std::move(decoded);
-  return std::nullopt;
+  return *std::move(decoded);
 }
 
 // The plan is checked before the store is opened for writing, so that a refusal changes nothing. It
 // is checked again afterwards, because the directory was not locked in between.
-std::optional<FatalError> Apply(const std::string& data_dir, const RecoveryPlan& plan,
-                                storage::RecoveryWrite* write) {
+FatalOr<storage::RecoveryWrite> Apply(const std::string& data_dir, const RecoveryPlan& plan) {
   const SystemClock clock;
-  storage::FoundStore found;
-  if (auto error = ReadStore(data_dir, &found)) return error;
-  if (auto error = storage::PrepareRecovery(found.store, plan, clock.WallTimeMs(), write))
-    return error;
+  ASSIGN_OR_RETURN(const storage::FoundStore found, ReadStore(data_dir));
+  ASSIGN_OR_RETURN(auto write, storage::PrepareRecovery(found.store, plan, clock.WallTimeMs()));
   // The store is opened even without writes, because an interrupted run may not have synced its
   // own.
   bool durable = false;
-  std::unique_ptr<storage::RocksStore> store;
-  if (auto error = OpenForWriting(data_dir, found.store.node, clock, &store)) return error;
-  if (auto error = storage::PrepareRecovery(store->recovered(), plan, clock.WallTimeMs(), write)) {
-    return error;
-  }
+  ASSIGN_OR_RETURN(auto store, OpenForWriting(data_dir, found.store.node, clock));
+  ASSIGN_OR_RETURN(write, storage::PrepareRecovery(store->recovered(), plan, clock.WallTimeMs()));
   // A lost voter can never lift its refusal, and the plan accepts the loss of its records.
   for (const ReplicaKey& lost : plan.lost) store->recovered().starts->SetRefusedBy(lost, false);
-  if (write->writes.empty()) return std::nullopt;
-  store->writer()->Submit(std::move(write->writes), [&durable] { durable = true; });
+  if (write.writes.empty()) return write;
+  store->writer()->Submit(std::move(write.writes), [&durable] { durable = true; });
   store.reset();
   CHECK(durable) << "a store completes its writes when it closes";
-  return std::nullopt;
+  return write;
 }
 
 FatalError RiskOfUnfencing(const std::set<ReplicaKey>& voters) {
@@ -128,25 +118,24 @@ FatalError RiskOfUnfencing(const std::set<ReplicaKey>& voters) {
 }  // namespace
 
 std::optional<FatalError> RunInspect(const std::string& data_dir) {
-  storage::FoundStore found;
-  if (auto error = ReadStore(data_dir, &found)) {
+  const FatalOr<storage::FoundStore> found = ReadStore(data_dir);
+  if (!found.has_value()) {
+    const FatalError& error = found.error();
     // A plan would give up replicas that only this user cannot read.
-    if (absl::StrContains(error->message, std::strerror(EACCES))) return error;
-    if (const auto rest = storage::SalvageReplicas(data_dir, storage::RocksEngine(), *error)) {
+    if (absl::StrContains(error.message, std::strerror(EACCES))) return error;
+    if (const auto rest = storage::SalvageReplicas(data_dir, storage::RocksEngine(), error)) {
       std::cout << EncodeInspection(storage::Inspect(*rest)) << std::flush;
     }
     return error;
   }
-  std::cout << EncodeInspection(storage::Inspect(found.store));
+  std::cout << EncodeInspection(storage::Inspect(found->store));
   return std::nullopt;
 }
 
 std::optional<FatalError> RunApply(const std::string& data_dir, const std::string& plan_file,
                                    uint64_t accept_loss) {
-  RecoveryPlan plan;
-  if (auto error = ReadPlan(plan_file, accept_loss, &plan)) return error;
-  storage::RecoveryWrite write;
-  if (auto error = Apply(data_dir, plan, &write)) return error;
+  ASSIGN_OR_RETURN(const RecoveryPlan plan, ReadPlan(plan_file, accept_loss));
+  ASSIGN_OR_RETURN(const storage::RecoveryWrite write, Apply(data_dir, plan));
   std::cout << "applied: bases=" << write.bases << " followers=" << write.followers
             << " superseded=" << write.superseded << " done_before=" << write.done_before
             << std::endl;
@@ -154,14 +143,12 @@ std::optional<FatalError> RunApply(const std::string& data_dir, const std::strin
 }
 
 std::optional<FatalError> RunUnfence(const std::string& data_dir, uint64_t accept_loss) {
-  storage::FoundStore found;
-  if (auto error = ReadStore(data_dir, &found)) return error;
+  ASSIGN_OR_RETURN(const storage::FoundStore found, ReadStore(data_dir));
   const std::set<ReplicaKey>& voters = found.starts.refused_by;
   if (!voters.empty()) {
     if (accept_loss != voters.size()) return RiskOfUnfencing(voters);
     const SystemClock clock;
-    std::unique_ptr<storage::RocksStore> store;
-    if (auto error = OpenForWriting(data_dir, found.store.node, clock, &store)) return error;
+    ASSIGN_OR_RETURN(auto store, OpenForWriting(data_dir, found.store.node, clock));
     // The store syncs the change when it closes.
     for (const ReplicaKey& voter : voters) store->recovered().starts->SetRefusedBy(voter, false);
   }

@@ -226,13 +226,13 @@ class Rescue {
     return std::nullopt;
   }
 
-  std::optional<FatalError> WriteRecords(const RecoveredReplica& replica, const std::string& path,
-                                         SavedReplica* saved) const {
+  FatalOr<SavedReplica> WriteRecords(const RecoveredReplica& replica,
+                                     const std::string& path) const {
     const storage::OpenFile file(path, O_WRONLY | O_CREAT | O_TRUNC);
     if (file.descriptor < 0) return storage::ErrnoError("Cannot make", path);
     std::optional<FatalError> failure;
     uint64_t position = 0;
-    *saved =
+    SavedReplica saved =
         EncodeReplica(survivor_, replica, config_.committed_only, [&](absl::string_view bytes) {
           if (!failure && !storage::WriteAll(file.descriptor, bytes, position)) {
             failure = storage::ErrnoError("Cannot write", path);
@@ -240,7 +240,8 @@ class Rescue {
           position += bytes.size();
           return !failure.has_value();
         });
-    if (failure.has_value() || fsync(file.descriptor) == 0) return failure;
+    if (failure.has_value()) return *failure;
+    if (fsync(file.descriptor) == 0) return saved;
     return storage::ErrnoError("Cannot fsync", path);
   }
 
@@ -248,15 +249,20 @@ class Rescue {
   std::optional<FatalError> SaveReplica(const RecoveredReplica& replica, size_t index,
                                         BackupTopic* topic) const {
     const std::string path = absl::StrCat(config_.to, "/", kUnfinishedRecords);
-    SavedReplica saved;
-    std::optional<FatalError> error = WriteRecords(replica, path, &saved);
+    const FatalOr<SavedReplica> written = WriteRecords(replica, path);
+    if (!written.has_value()) {
+      unlink(path.c_str());
+      return written.error();
+    }
+    const SavedReplica& saved = *written;
     // As in an election, the epoch of the last record decides before the length.
     BackupPartition& listed = topic->partitions[index];
     const bool replaces =
-        !error.has_value() && saved.partition.digest.has_value() &&
+        saved.partition.digest.has_value() &&
         (!listed.digest.has_value() ||
          std::tie(saved.partition.epoch, saved.partition.end) > std::tie(listed.epoch, listed.end));
     const std::string kept = absl::StrCat(config_.to, "/", RecordsFileName(*topic, index));
+    std::optional<FatalError> error;
     if (replaces && std::rename(path.c_str(), kept.c_str()) != 0)
       error = storage::ErrnoError("Cannot write", kept);
     unlink(path.c_str());
@@ -359,19 +365,16 @@ std::optional<FatalError> RunRescue(const DumpConfig& config) {
     return ConfigError(kBadFlag, "Standard output is a terminal. Redirect or pipe it.");
   }
   if (auto error = config.to == "-" ? std::nullopt : RefuseFolderInDirectory(config)) return error;
-  std::unique_ptr<storage::ReadOnlyStore> store;
-  if (auto error = storage::ReadOnlyStore::Salvage(config.data_dir, storage::RocksEngine(), &store))
-    return error;
-  storage::FoundStore found;
-  if (auto error = storage::RecoverImage(store->database(), {0, 1}, &found)) return error;
+  ASSIGN_OR_RETURN(const auto store,
+                   storage::ReadOnlyStore::Salvage(config.data_dir, storage::RocksEngine()));
+  ASSIGN_OR_RETURN(storage::FoundStore found, storage::RecoverImage(store->database(), {0, 1}));
   std::vector<std::string> gaps;
   for (const auto& loss : {store->damage(), store->CheckFloor(found)}) {
     if (loss.has_value()) gaps.push_back("The newest records may be missing: " + loss->message);
   }
   const Survivor survivor{store->database(), storage::ImageFolder(config.data_dir),
                           std::move(found.store), !gaps.empty()};
-  std::vector<ChosenTopic> chosen;
-  if (auto error = ChooseTopics(config, survivor, &chosen)) return error;
+  ASSIGN_OR_RETURN(const auto chosen, ChooseTopics(config, survivor));
   for (const ChosenTopic& one : chosen) {
     if (one.topic.name != UnknownName(TopicId(one.topic.id)) || config.partition.has_value())
       continue;

@@ -79,12 +79,13 @@ std::optional<FatalError> FormatForDev(const ServeConfig& config) {
   request.directory = DrawDirectoryId();
   request.initial_voters =
       VoterSet({Voter{{request.node, request.directory}, config.peer_address()}});
-  storage::FormatResult result;
-  std::optional<FatalError> error = FormatDirectory(format, &result);
-  if (error.has_value() && error->reason == storage::kClusterMismatch) {
-    error->message = absl::StrCat(config.data_dir,
-                                  " belongs to a cluster that `quorumd dev` has not made. Start it "
-                                  "with `quorumd serve`, or give dev another --data-dir.");
+  const FatalOr<storage::FormatResult> result = FormatDirectory(format);
+  if (result.has_value()) return std::nullopt;
+  FatalError error = result.error();
+  if (error.reason == storage::kClusterMismatch) {
+    error.message = absl::StrCat(config.data_dir,
+                                 " belongs to a cluster that `quorumd dev` has not made. Start it "
+                                 "with `quorumd serve`, or give dev another --data-dir.");
   }
   return error;
 }
@@ -120,8 +121,7 @@ std::optional<FatalError> RunServe(ServeConfig config) {
     if (config.await_address) AwaitListenAddress(address);
     WarnIfNameIsLoopback(address);
   }
-  std::unique_ptr<Server> server;
-  if (auto error = Server::Start(config, &server)) return error;
+  ASSIGN_OR_RETURN(auto server, Server::Start(config));
   const int signal = WaitForStopSignal();
   LOG(INFO) << "stopping on signal " << signal
             << "; SIGTERM or SIGINT now ends the process at once";
@@ -153,8 +153,7 @@ std::optional<FatalError> RunDev(ServeConfig config) {
     config.data_dir = temporary->path();
   }
   if (auto error = FormatForDev(config)) return error;
-  std::unique_ptr<Server> server;
-  if (auto error = Server::Start(config, &server)) return error;
+  ASSIGN_OR_RETURN(auto server, Server::Start(config));
   bool stopped = false;
   while (!stopped && !server->serves()) stopped = WaitForStopSignal(kDevPoll);
   if (!stopped) {

@@ -127,8 +127,8 @@ const RecoveredReplica* Survivor::Find(PartitionId partition) const {
 
 std::string UnknownName(TopicId id) { return absl::StrCat("topic-", id.value()); }
 
-std::optional<FatalError> ChooseTopics(const DumpConfig& config, const Survivor& survivor,
-                                       std::vector<ChosenTopic>* chosen) {
+FatalOr<std::vector<ChosenTopic>> ChooseTopics(const DumpConfig& config, const Survivor& survivor) {
+  std::vector<ChosenTopic> chosen;
   const KnownTopics held = ListHeldTopics(survivor);
   const KnownTopics topics = DescribeTopics(survivor, held);
   const auto refuse = [&](const std::string& what) {
@@ -143,8 +143,8 @@ std::optional<FatalError> ChooseTopics(const DumpConfig& config, const Survivor&
     const PartitionId asked = storage::ExpandShortForm(survivor.database, *config.partition);
     if (held.count(asked.topic) == 0 || survivor.Find(asked) == nullptr)
       return refuse("--partition");
-    chosen->push_back(Choose(survivor, topics.at(asked.topic), asked.index));
-    return std::nullopt;
+    chosen.push_back(Choose(survivor, topics.at(asked.topic), asked.index));
+    return chosen;
   }
   if (held.empty()) return refuse("any topic");
   std::set<TopicId> named;
@@ -154,9 +154,9 @@ std::optional<FatalError> ChooseTopics(const DumpConfig& config, const Survivor&
     named.insert(id);
   }
   for (const auto& [id, topic] : topics) {
-    if (named.empty() || named.count(id) > 0) chosen->push_back(Choose(survivor, topic, {}));
+    if (named.empty() || named.count(id) > 0) chosen.push_back(Choose(survivor, topic, {}));
   }
-  return std::nullopt;
+  return chosen;
 }
 
 SavedReplica EncodeReplica(const Survivor& survivor, const RecoveredReplica& replica,

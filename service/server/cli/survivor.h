@@ -43,8 +43,7 @@ struct ChosenTopic {
 std::string UnknownName(TopicId id);
 
 // The topics that `config` names. If it names none, all topics, also those without a replica here.
-std::optional<FatalError> ChooseTopics(const DumpConfig& config, const Survivor& survivor,
-                                       std::vector<ChosenTopic>* chosen);
+FatalOr<std::vector<ChosenTopic>> ChooseTopics(const DumpConfig& config, const Survivor& survivor);
 
 struct SavedReplica {
   // Has no digest if the snapshot is unreadable, because the log alone is the state at no offset.

@@ -41,9 +41,8 @@ void RemoveIfAbandoned(const std::string& path) {
   const int held = HoldDirectory(path);
   if (held < 0) return;
   // Somebody may have given it to another process as --data-dir.
-  std::unique_ptr<storage::DirectoryLock> lock;
   std::error_code ignored;
-  if (!storage::DirectoryLock::Take(path, &lock).has_value()) {
+  if (const auto lock = storage::DirectoryLock::Take(path)) {
     std::filesystem::remove_all(path, ignored);
   }
   close(held);

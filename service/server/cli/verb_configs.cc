@@ -47,7 +47,7 @@ namespace {
 using transport::AccessMode;
 using transport::SecurityConfig;
 
-std::optional<FatalError> Missing(const char* flag) {
+FatalError Missing(const char* flag) {
   return ConfigError(kBadFlag, absl::StrCat(flag, " is required."));
 }
 
@@ -234,7 +234,7 @@ std::optional<FatalError> ReadSecurityFlags(const Flags& flags, ServeConfig* con
 }
 
 // No message shows the content of the file, or a token in the place of its name.
-std::optional<FatalError> HashAdminToken(const std::string& path, std::string* sha256) {
+FatalOr<std::string> HashAdminToken(const std::string& path) {
   if (access::IsStaticToken(path)) {
     return ConfigError(kBadFlag, "--admin-token-file takes the name of a file, not the token.");
   }
@@ -251,31 +251,31 @@ std::optional<FatalError> HashAdminToken(const std::string& path, std::string* s
                                     " must hold one token, which is qrm_ and 43 characters of "
                                     "base64url. `quorumctl token new` prints one."));
   }
-  *sha256 = std::string(DigestOf(token).bytes());
-  return std::nullopt;
+  return std::string(DigestOf(token).bytes());
 }
 
 // Reads --admin and --admin-token-file, the initial administrators of a new cluster.
-std::optional<FatalError> LoadAdminFlags(const Flags& flags, FormatConfig* config) {
-  if (flags.admin.empty() && flags.admin_token_file.empty()) return std::nullopt;
+FatalOr<SecurityFile> LoadAdminFlags(const Flags& flags) {
+  SecurityFile file;
+  if (flags.admin.empty() && flags.admin_token_file.empty()) return file;
   if (flags.join) {
     return ConfigError(kBadFlag,
                        "--admin and --admin-token-file are not for --join, because an existing "
                        "cluster has its ACLs. Use `quorumctl access grant`.");
   }
-  SecurityFile& file = config->security;
   if (!flags.admin.empty()) {
     for (const absl::string_view admin : absl::StrSplit(flags.admin, ',')) {
       file.admins.emplace_back(absl::StripAsciiWhitespace(admin));
     }
   }
   if (!flags.admin_token_file.empty()) {
-    auto error = HashAdminToken(flags.admin_token_file, &file.admin_token_sha256);
+    const FatalOr<std::string> hash = HashAdminToken(flags.admin_token_file);
     // Scripts repeat `format` at each start, also after the token's file was destroyed.
-    if (error.has_value() && !IsFormatted(config->data_dir)) return error;
+    if (!hash.has_value() && !IsFormatted(flags.serve.data_dir)) return hash.error();
+    file.admin_token_sha256 = hash.value_or("");
   }
   const std::optional<access::ChangeFault> fault = access::FindFault(FirstAdminsOf(file));
-  if (!fault.has_value()) return std::nullopt;
+  if (!fault.has_value()) return file;
   return ConfigError(kBadFlag, absl::StrCat("--admin: ", fault->why, "."));
 }
 
@@ -316,71 +316,76 @@ ServeConfig ServeConfigOf(const Flags& flags) {
 
 }  // namespace
 
-std::optional<FatalError> LoadServeConfig(const Flags& flags, ServeConfig* config) {
-  if (auto error = CheckIdentityFlags(flags)) return error;
-  if (auto error = CheckLogFlags(flags)) return error;
+FatalOr<ServeConfig> LoadServeConfig(const Flags& flags) {
+  if (auto error = CheckIdentityFlags(flags)) return *error;
+  if (auto error = CheckLogFlags(flags)) return *error;
   for (const std::string& address :
        {flags.serve.listen_address, flags.serve.http_address, flags.security.peer_listen_address}) {
     if (address.empty() || ParseAddress(address).has_value()) continue;
     return ConfigError(kBadFlag, absl::StrCat("The address ", address,
                                               " needs a port from 1 to 65535. Only dev takes 0."));
   }
-  *config = ServeConfigOf(flags);
-  if (config->advertised_address.empty()) config->advertised_address = config->listen_address;
-  if (auto error = ReadSecurityFlags(flags, config)) return error;
-  if (config->security.has_value() && config->peer_address().empty()) {
-    config->security->peer_advertised_address = config->security->peer_listen_address;
+  ServeConfig config = ServeConfigOf(flags);
+  if (config.advertised_address.empty()) config.advertised_address = config.listen_address;
+  if (auto error = ReadSecurityFlags(flags, &config)) return *error;
+  if (config.security.has_value() && config.peer_address().empty()) {
+    config.security->peer_advertised_address = config.security->peer_listen_address;
   }
-  return CheckServe(flags, *config);
+  if (auto error = CheckServe(flags, config)) return *error;
+  return config;
 }
 
-std::optional<FatalError> LoadDevConfig(Flags flags, ServeConfig* config) {
-  if (auto error = CheckLogFlags(flags)) return error;
+FatalOr<ServeConfig> LoadDevConfig(Flags flags) {
+  if (auto error = CheckLogFlags(flags)) return *error;
   if (auto error =
           RefuseFlags(flags,
                       {"cluster_id", "node_id", "bootstrap", "join", "initial_voters", "founder",
                        "admin", "admin_token_file"},
                       "is not for dev, which is a cluster of its own. Use format and serve.")) {
-    return error;
+    return *error;
   }
   // A trial should fit on a small disk, and its log should not bury the instructions.
   const std::vector<Flag> table = AllFlags(&flags);
   for (const auto& [name, value] : {std::pair{"shards", "1"}, std::pair{"minloglevel", "1"},
                                     std::pair{"unsynced_bytes_max", "16777216"}}) {
     if (flags.IsGiven(name)) continue;
-    if (auto error = SetFlag({name, value, 0, ""}, table, &flags.given)) return error;
+    if (auto error = SetFlag({name, value, 0, ""}, table, &flags.given)) return *error;
   }
-  *config = ServeConfigOf(flags);
-  config->cluster_id = kDevClusterId;
-  config->node = NodeId(1);
-  config->small_store = true;
-  config->insecure = true;
-  if (!flags.IsGiven("disk_free_min_bytes")) config->disk_free_min = 2 * DiskFreeNeeded(*config);
-  if (auto error = ReadSecurityFlags(flags, config)) return error;
-  return CheckServe(flags, *config);
+  ServeConfig config = ServeConfigOf(flags);
+  config.cluster_id = kDevClusterId;
+  config.node = NodeId(1);
+  config.small_store = true;
+  config.insecure = true;
+  if (!flags.IsGiven("disk_free_min_bytes")) config.disk_free_min = 2 * DiskFreeNeeded(config);
+  if (auto error = ReadSecurityFlags(flags, &config)) return *error;
+  if (auto error = CheckServe(flags, config)) return *error;
+  return config;
 }
 
-std::optional<FatalError> LoadFormatConfig(const Flags& flags, FormatConfig* config) {
-  if (auto error = CheckIdentityFlags(flags)) return error;
-  if (auto error = CheckNewClusterId(flags)) return error;
+FatalOr<FormatConfig> LoadFormatConfig(const Flags& flags) {
+  FormatConfig config;
+  if (auto error = CheckIdentityFlags(flags)) return *error;
+  if (auto error = CheckNewClusterId(flags)) return *error;
   if (flags.join + !flags.initial_voters.empty() + flags.founder.has_value() != 1) {
     return ConfigError(kBadFlag,
                        "format needs either --initial-voters, which bootstraps a cluster, or "
                        "--join, which joins one, or --founder, which decides between the two.");
   }
-  config->data_dir = flags.serve.data_dir;
-  if (auto error = LoadAdminFlags(flags, config)) return error;
-  storage::FormatRequest& request = config->request = flags.request;
+  config.data_dir = flags.serve.data_dir;
+  ASSIGN_OR_RETURN(config.security, LoadAdminFlags(flags));
+  storage::FormatRequest& request = config.request = flags.request;
   request.cluster_id = flags.serve.cluster_id;
   request.node = flags.serve.node;
   request.directory_given = !request.directory.IsZero();
-  if (flags.join) return std::nullopt;
+  if (flags.join) return config;
   if (request.node == NodeId(0)) return Missing("--node-id");
   if (flags.founder.has_value()) {
     const std::set<std::string> others(flags.found_with.begin(), flags.found_with.end());
     request.founding_nodes += static_cast<uint32_t>(others.size());
-    return RefuseFlags(flags, {"directory_id"},
-                       "is not for --founder: each blank directory needs a new id.");
+    if (auto error = RefuseFlags(flags, {"directory_id"},
+                                 "is not for --founder: each blank directory needs a new id."))
+      return *error;
+    return config;
   }
   std::string why;
   request.initial_voters = ParseInitialVoters(flags.initial_voters, &why);
@@ -397,15 +402,15 @@ std::optional<FatalError> LoadFormatConfig(const Flags& flags, FormatConfig* con
   // The list of voters names this node's directory id already, so a script need not repeat it.
   if (!request.directory_given) request.directory = own->key.directory;
   request.directory_given = true;
-  return std::nullopt;
+  return config;
 }
 
-std::optional<FatalError> LoadFounderConfig(const Flags& flags,
-                                            std::optional<FounderConfig>* config) {
-  config->reset();
+FatalOr<std::optional<FounderConfig>> LoadFounderConfig(const Flags& flags) {
   if (!flags.founder.has_value()) {
-    return RefuseFlags(flags, {"found_with", "also_ask", "founding_mark", "kube_api"},
-                       "needs --founder.");
+    if (auto error = RefuseFlags(flags, {"found_with", "also_ask", "founding_mark", "kube_api"},
+                                 "needs --founder."))
+      return *error;
+    return std::nullopt;
   }
   if (flags.founding_mark.empty() == flags.kube_api.has_value()) {
     return ConfigError(kBadFlag, "--founding-mark and --kube-api need each other.");
@@ -424,43 +429,43 @@ std::optional<FatalError> LoadFounderConfig(const Flags& flags,
                        "beside the others. Name their HTTP addresses, or use --join. A cluster of "
                        "one node needs neither --found-with nor --bootstrap.");
   }
-  *config = FounderConfig{founder.endpoint, ParsedAddresses(flags.found_with),
-                          ParsedAddresses(flags.also_ask), std::nullopt};
-  if (flags.founding_mark.empty()) return std::nullopt;
-  (*config)->mark = {flags.founding_mark, *flags.kube_api, flags.kube_account_dir};
-  return std::nullopt;
+  FounderConfig config{founder.endpoint, ParsedAddresses(flags.found_with),
+                       ParsedAddresses(flags.also_ask), std::nullopt};
+  if (flags.founding_mark.empty()) return config;
+  config.mark = {flags.founding_mark, *flags.kube_api, flags.kube_account_dir};
+  return config;
 }
 
-std::optional<FatalError> LoadDumpConfig(const Flags& flags, const std::string& subject,
-                                         DumpConfig* config) {
-  if (auto error = RequireDataDir(flags)) return error;
-  *config = flags.dump;
-  config->data_dir = flags.serve.data_dir;
-  config->format = FormatFlag(flags);
+FatalOr<DumpConfig> LoadDumpConfig(const Flags& flags, const std::string& subject) {
+  if (auto error = RequireDataDir(flags)) return *error;
+  DumpConfig config = flags.dump;
+  config.data_dir = flags.serve.data_dir;
+  config.format = FormatFlag(flags);
   if (subject == "node") {
-    config->subject = DumpSubject::kNode;
+    config.subject = DumpSubject::kNode;
   } else if (subject == "quorum-state") {
-    config->subject = DumpSubject::kQuorumState;
+    config.subject = DumpSubject::kQuorumState;
   } else if (subject == "log") {
-    config->subject = DumpSubject::kLog;
-    if (!config->partition.has_value()) return Missing("--partition");
+    config.subject = DumpSubject::kLog;
+    if (!config.partition.has_value()) return Missing("--partition");
   } else if (subject == "backup") {
-    config->subject = DumpSubject::kBackup;
-    if (config->to.empty()) return Missing("--to");
-    const std::string fault = config->to == "-" ? "" : text::FindPathFault(config->to);
+    config.subject = DumpSubject::kBackup;
+    if (config.to.empty()) return Missing("--to");
+    const std::string fault = config.to == "-" ? "" : text::FindPathFault(config.to);
     if (!fault.empty()) return ConfigError(kBadFlag, "--to: " + fault + ".");
-    if (config->several_partitions || (!config->topics.empty() && config->partition.has_value())) {
+    if (config.several_partitions || (!config.topics.empty() && config.partition.has_value())) {
       return ConfigError(kBadFlag, "dump backup takes either topics or a single --partition.");
     }
   } else {
     return ConfigError(kUsage, absl::StrCat("dump takes node, quorum-state, log or backup, not \"",
                                             text::Shown(subject), "\"."));
   }
-  return std::nullopt;
+  return config;
 }
 
 std::optional<FatalError> RequireDataDir(const Flags& flags) {
-  return flags.serve.data_dir.empty() ? Missing("--data-dir") : std::nullopt;
+  if (flags.serve.data_dir.empty()) return Missing("--data-dir");
+  return std::nullopt;
 }
 
 storage::DumpFormat FormatFlag(const Flags& flags) {

@@ -16,19 +16,17 @@
 
 namespace quorum::server {
 
-// The random seed in `config` is 0 without --seed.
-std::optional<FatalError> LoadServeConfig(const Flags& flags, ServeConfig* config);
+// The random seed is 0 without --seed.
+FatalOr<ServeConfig> LoadServeConfig(const Flags& flags);
 // For `quorumd dev` (RunDev in verbs.h).
-std::optional<FatalError> LoadDevConfig(Flags flags, ServeConfig* config);
+FatalOr<ServeConfig> LoadDevConfig(Flags flags);
 // The directory id is zero if none was given. With --founder, which names the one node that may
-// bootstrap the cluster, `config` is filled as for --join.
-std::optional<FatalError> LoadFormatConfig(const Flags& flags, FormatConfig* config);
-// After LoadFormatConfig. Leaves `config` empty unless --founder names this node.
-std::optional<FatalError> LoadFounderConfig(const Flags& flags,
-                                            std::optional<FounderConfig>* config);
+// bootstrap the cluster, the result is as for --join.
+FatalOr<FormatConfig> LoadFormatConfig(const Flags& flags);
+// After LoadFormatConfig. Empty unless --founder names this node.
+FatalOr<std::optional<FounderConfig>> LoadFounderConfig(const Flags& flags);
 // `subject` is the word after the verb: node, quorum-state or log.
-std::optional<FatalError> LoadDumpConfig(const Flags& flags, const std::string& subject,
-                                         DumpConfig* config);
+FatalOr<DumpConfig> LoadDumpConfig(const Flags& flags, const std::string& subject);
 std::optional<FatalError> RequireDataDir(const Flags& flags);
 storage::DumpFormat FormatFlag(const Flags& flags);
 

@@ -37,7 +37,7 @@ std::optional<FatalError> RunIdle();
 // Formats a data directory. Does nothing if it is formatted already.
 std::optional<FatalError> RunFormat(const FormatConfig& config);
 // The two halves of RunFormat. The first draws a directory id if the request has none.
-std::optional<FatalError> FormatDirectory(FormatConfig config, storage::FormatResult* result);
+FatalOr<storage::FormatResult> FormatDirectory(FormatConfig config);
 void PrintFormatted(const storage::FormatResult& result);
 
 struct FounderConfig {

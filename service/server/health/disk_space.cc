@@ -24,9 +24,9 @@ constexpr uint64_t kMiB = uint64_t{1} << 20;
 }  // namespace
 
 shard::DiskRoom RoomAtStart(const std::string& directory, uint64_t free_min) {
-  storage::DiskSpace space;
-  if (storage::ReadDiskSpace(directory, &space).has_value()) return shard::DiskRoom::kPlenty;
-  return shard::JudgeRoom(shard::DiskRoom::kPlenty, space.free, free_min);
+  const auto space = storage::ReadDiskSpace(directory);
+  if (!space.has_value()) return shard::DiskRoom::kPlenty;
+  return shard::JudgeRoom(shard::DiskRoom::kPlenty, space->free, free_min);
 }
 
 DiskSpaceMonitor::DiskSpaceMonitor(const Clock* clock, uint64_t free_min, Actions actions)

@@ -31,7 +31,7 @@ FatalError CannotBind(const char* reason, const std::string& address, const char
 }
 
 // The socket is made here, because the library does not say why it cannot bind one.
-std::optional<FatalError> OpenPageListener(const std::string& address, int* listener) {
+FatalOr<int> OpenPageListener(const std::string& address) {
   const std::optional<Address> parsed = ParseAddress(address);
   if (!parsed.has_value()) return CannotBind(kBadConfig, address, "it is not HOST:PORT");
   const Resolution found = ResolveHost(parsed->host, absl::StrCat(parsed->port));
@@ -42,13 +42,13 @@ std::optional<FatalError> OpenPageListener(const std::string& address, int* list
                    [](const SocketAddress& at) { return at.any.sa_family == AF_INET; });
   const bool is_ipv4 = ipv4 != found.addresses.end();
   SocketAddress chosen = is_ipv4 ? *ipv4 : found.addresses.front();
-  *listener = StartListening(BindSocket(&chosen));
-  const int error = -*listener;
+  const int listener = StartListening(BindSocket(&chosen));
+  const int error = -listener;
   // On a machine without IPv6, [::] means all IPv4 addresses, as it does for --listen-address.
   if (error == EAFNOSUPPORT && !is_ipv4 && parsed->IsWildcard()) {
-    return OpenPageListener(Address{"0.0.0.0", parsed->port}.ToString(), listener);
+    return OpenPageListener(Address{"0.0.0.0", parsed->port}.ToString());
   }
-  if (*listener >= 0) return std::nullopt;
+  if (listener >= 0) return listener;
   if (error == EADDRINUSE) return CannotBind(kPortInUse, address, "another process uses the port");
   return CannotBind(kBadConfig, address, std::strerror(error));
 }
@@ -80,10 +80,8 @@ MHD_Result HandlePageRequest(void* data, MHD_Connection* connection, const char*
 
 }  // namespace
 
-std::optional<FatalError> HttpPages::Start(const std::string& address, Pages pages,
-                                           std::unique_ptr<HttpPages>* started) {
-  int listener = -1;
-  if (auto error = OpenPageListener(address, &listener)) return error;
+FatalOr<std::unique_ptr<HttpPages>> HttpPages::Start(const std::string& address, Pages pages) {
+  ASSIGN_OR_RETURN(const int listener, OpenPageListener(address));
   std::unique_ptr<HttpPages> made(new HttpPages(std::move(pages)));
   // The library owns the socket from here on.
   made->server_ = MHD_start_daemon(
@@ -97,8 +95,7 @@ std::optional<FatalError> HttpPages::Start(const std::string& address, Pages pag
                        absl::StrCat("Cannot serve --http-address ", address,
                                     ". Raise the limits of this process for threads and files."));
   }
-  *started = std::move(made);
-  return std::nullopt;
+  return made;
 }
 
 HttpPages::~HttpPages() {

@@ -32,8 +32,7 @@ class HttpPages {
 
   // `address` is HOST:PORT. Returns PORT_IN_USE if it is taken, and BAD_CONFIG if it cannot be
   // bound for another reason.
-  static std::optional<FatalError> Start(const std::string& address, Pages pages,
-                                         std::unique_ptr<HttpPages>* started);
+  static FatalOr<std::unique_ptr<HttpPages>> Start(const std::string& address, Pages pages);
   // Returns when no page is being made.
   ~HttpPages();
   HttpPages(const HttpPages&) = delete;

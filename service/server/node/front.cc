@@ -192,12 +192,11 @@ std::vector<transport::Service*> Front::Services() {
           &forward_service_, &reflection_v1_,    &reflection_v1alpha_};
 }
 
-std::optional<FatalError> Front::Listen(const transport::GrpcServerOptions& options,
-                                        std::unique_ptr<transport::GrpcServer>* listening) {
+FatalOr<std::unique_ptr<transport::GrpcServer>> Front::Listen(
+    const transport::GrpcServerOptions& options) {
   auto started = transport::GrpcServer::Start(options, Services());
   if (!started.ok()) return ConfigError(kPortInUse, std::string(started.status().message()));
-  *listening = *std::move(started);
-  return std::nullopt;
+  return *std::move(started);
 }
 
 NodeStats Front::AddStats(NodeStats stats) const {
@@ -252,12 +251,12 @@ std::optional<FatalError> Front::Start(const ServeConfig& config) {
     peer.address = security_->config().peer_listen_address;
     peer.secured.emplace(transport::SecuredPort{transport::Port::kPeer, security_->config(),
                                                 security_->peer_port()});
-    if (auto error = Listen(peer, &peer_server_)) return error;
+    ASSIGN_OR_RETURN(peer_server_, Listen(peer));
     options.ages = ages_.get();
     options.secured.emplace(transport::SecuredPort{transport::Port::kClient, security_->config(),
                                                    security_->client_port()});
   }
-  if (auto error = Listen(options, &server_)) return error;
+  ASSIGN_OR_RETURN(server_, Listen(options));
   transport::StockProducerIds(client_parts_);
   key_service_.Start();
   return std::nullopt;

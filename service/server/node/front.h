@@ -95,8 +95,8 @@ class Front {
 
  private:
   std::vector<transport::Service*> Services();
-  std::optional<FatalError> Listen(const transport::GrpcServerOptions& options,
-                                   std::unique_ptr<transport::GrpcServer>* listening);
+  FatalOr<std::unique_ptr<transport::GrpcServer>> Listen(
+      const transport::GrpcServerOptions& options);
   v1::DescribeNodeResponse Describe(const ServeConfig& config, const NodeStats& stats,
                                     bool with_details) const;
 

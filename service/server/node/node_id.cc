@@ -75,15 +75,15 @@ bool IsFinal(ControllerError error) {
 
 }  // namespace
 
-std::optional<FatalError> ObtainNodeId(const std::vector<std::string>& bootstrap,
-                                       const std::function<void(Duration)>& pause,
-                                       storage::NodeIdentity* node) {
+FatalOr<NodeId> ObtainNodeId(const std::vector<std::string>& bootstrap,
+                             const std::function<void(Duration)>& pause,
+                             const storage::NodeIdentity& node) {
   if (bootstrap.empty()) {
     return ConfigError(kBadConfig,
                        "The directory has no node id yet, and only its cluster can give "
                        "one. Name nodes of the cluster with --bootstrap.");
   }
-  const v1::RegisterBrokerRequest request = MakeRequest(*node);
+  const v1::RegisterBrokerRequest request = MakeRequest(node);
   std::set<std::string> reported;
   transport::FreshChannels dials;
   Duration wait = kPauseMin;
@@ -97,8 +97,7 @@ std::optional<FatalError> ObtainNodeId(const std::vector<std::string>& bootstrap
     const controller::ControllerResult& result = answer.result;
     if (result.error == ControllerError::kNone && result.node >= NodeId(1)) {
       LOG(INFO) << "the cluster has given this node the id " << result.node;
-      node->node = result.node;
-      return std::nullopt;
+      return result.node;
     }
     if (IsFinal(result.error)) {
       return IdentityError(

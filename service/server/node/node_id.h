@@ -20,10 +20,10 @@
 namespace quorum::server {
 
 // Asks the nodes of `bootstrap` in turn, and the controller that they name, until one gives the id.
-// Sets `node->node`. `pause` is called between two questions, and must wait for the given time.
+// `pause` is called between two questions, and must wait for the given time.
 // Errors: BAD_CONFIG without a bootstrap list; FENCED if the cluster will never take the directory.
-std::optional<FatalError> ObtainNodeId(const std::vector<std::string>& bootstrap,
-                                       const std::function<void(Duration)>& pause,
-                                       storage::NodeIdentity* node);
+FatalOr<NodeId> ObtainNodeId(const std::vector<std::string>& bootstrap,
+                             const std::function<void(Duration)>& pause,
+                             const storage::NodeIdentity& node);
 
 }  // namespace quorum::server

@@ -79,18 +79,19 @@ NodeSecurity::NodeSecurity(const ServeConfig& config, const Clock& clock)
   if (config.node != NodeId(0)) node_ = config.node;
 }
 
-std::optional<FatalError> NodeSecurity::Load(const ServeConfig& config, const Clock& clock,
-                                             const Pause& pause,
-                                             std::unique_ptr<NodeSecurity>* security) {
+FatalOr<std::unique_ptr<NodeSecurity>> NodeSecurity::Load(const ServeConfig& config,
+                                                          const Clock& clock, const Pause& pause) {
   SecurityFile noted;
   if (!config.data_dir.empty()) {
-    if (auto error = LoadSecurityFile(config.data_dir, &noted)) return error;
+    ASSIGN_OR_RETURN(noted, LoadSecurityFile(config.data_dir));
   }
-  if (!config.security.has_value()) return CheckWithoutTls(config, noted);
+  if (!config.security.has_value()) {
+    if (auto error = CheckWithoutTls(config, noted)) return *error;
+    return nullptr;
+  }
   std::unique_ptr<NodeSecurity> made(new NodeSecurity(config, clock));
-  if (auto error = AsConfigError(made->LoadDirectories(pause))) return error;
-  *security = std::move(made);
-  return std::nullopt;
+  if (auto error = AsConfigError(made->LoadDirectories(pause))) return *error;
+  return made;
 }
 
 absl::Status NodeSecurity::LoadDirectories(const Pause& pause) {
@@ -210,10 +211,12 @@ std::optional<FatalError> NodeSecurity::Bind(NodeId node) {
 
 void NodeSecurity::NoteInDirectory() {
   if (is_noted_) return;
-  SecurityFile noted;
-  std::optional<FatalError> error = LoadSecurityFile(serve_.data_dir, &noted);
-  if (!error.has_value() && !std::exchange(noted.has_run_with_tls, true)) {
-    error = SaveSecurityFile(serve_.data_dir, noted);
+  FatalOr<SecurityFile> noted = LoadSecurityFile(serve_.data_dir);
+  std::optional<FatalError> error;
+  if (!noted.has_value()) {
+    error = noted.error();
+  } else if (!std::exchange(noted->has_run_with_tls, true)) {
+    error = SaveSecurityFile(serve_.data_dir, *noted);
   }
   is_noted_ = !error.has_value();
   if (is_noted_) return;
@@ -287,8 +290,7 @@ CredentialStats NodeSecurity::Stats() const {
 
 std::optional<FatalError> CheckSecurityFiles(const ServeConfig& config) {
   const SystemClock clock;
-  std::unique_ptr<NodeSecurity> security;
-  if (auto error = NodeSecurity::Load(config, clock, /*pause=*/nullptr, &security)) return error;
+  ASSIGN_OR_RETURN(const auto security, NodeSecurity::Load(config, clock, /*pause=*/nullptr));
   if (security == nullptr || config.security->jwt_keys_file.empty()) return std::nullopt;
   const std::string& path = config.security->jwt_keys_file;
   const absl::StatusOr<std::string> keys = tls::ReadCredentialFile(path);

@@ -35,13 +35,12 @@ class NodeSecurity {
  public:
   using Pause = std::function<void(Duration)>;
 
-  // Reads and checks the files. Leaves `security` null if the node has no --tls-dir. Returns
+  // Reads and checks the files. The result is null if the node has no --tls-dir. Returns
   // BAD_CONFIG for a faulty file, and for a data directory that has run with TLS if TLS is off now,
   // and for plaintext beyond loopback without --insecure. With a `pause`, it waits while a
   // certificate has expired or is not valid yet. `config` and `clock` must outlive the result.
-  static std::optional<FatalError> Load(const ServeConfig& config, const Clock& clock,
-                                        const Pause& pause,
-                                        std::unique_ptr<NodeSecurity>* security);
+  static FatalOr<std::unique_ptr<NodeSecurity>> Load(const ServeConfig& config, const Clock& clock,
+                                                     const Pause& pause);
 
   // From now on the certificate must be valid for this node id; 0 means that the node has none yet.
   // Returns BAD_CONFIG if the current certificate is not.

@@ -50,12 +50,12 @@ FatalError BadSecurityFile(absl::string_view fault) {
 
 }  // namespace
 
-std::optional<FatalError> LoadSecurityFile(const std::string& data_dir, SecurityFile* file) {
-  *file = SecurityFile();
+FatalOr<SecurityFile> LoadSecurityFile(const std::string& data_dir) {
+  SecurityFile file;
   const std::string path = absl::StrCat(data_dir, "/", kSecurityFileName);
-  if (storage::FileIsAbsent(path)) return std::nullopt;
+  if (storage::FileIsAbsent(path)) return file;
   // Opening the store reports a data directory that cannot be entered.
-  if (!storage::FileExists(data_dir + "/.")) return std::nullopt;
+  if (!storage::FileExists(data_dir + "/.")) return file;
   if (const auto error = storage::CheckReadable(path)) {
     return ConfigError(kBadConfig,
                        error->message + " Check its owner, or `chown -R` the directory.");
@@ -63,10 +63,10 @@ std::optional<FatalError> LoadSecurityFile(const std::string& data_dir, Security
   const absl::StatusOr<std::string> content = tls::ReadCredentialFile(path);
   if (!content.ok()) return BadSecurityFile(content.status().message());
   for (const absl::string_view line : absl::StrSplit(*content, '\n', absl::SkipEmpty())) {
-    if (line.front() == '#' || TakeSecurityLine(line, file)) continue;
+    if (line.front() == '#' || TakeSecurityLine(line, &file)) continue;
     return BadSecurityFile(absl::StrCat(text::Escaped(path), " is corrupt"));
   }
-  return std::nullopt;
+  return file;
 }
 
 std::optional<FatalError> SaveSecurityFile(const std::string& data_dir, const SecurityFile& file) {
@@ -95,13 +95,12 @@ access::Change FirstAdminsOf(const SecurityFile& file) {
 }
 
 access::Change ReadFirstAdmins(const std::string& data_dir) {
-  SecurityFile file;
-  const std::optional<FatalError> error = LoadSecurityFile(data_dir, &file);
-  access::Change change = FirstAdminsOf(file);
+  const FatalOr<SecurityFile> file = LoadSecurityFile(data_dir);
+  access::Change change = FirstAdminsOf(file.value_or(SecurityFile()));
   const std::optional<access::ChangeFault> fault = access::FindFault(change);
-  if (!error.has_value() && !fault.has_value()) return change;
+  if (file.has_value() && !fault.has_value()) return change;
   LOG(WARNING) << "the first administrators in the file `" << kSecurityFileName
-               << "` are ignored: " << (error.has_value() ? error->message : fault->why);
+               << "` are ignored: " << (file.has_value() ? fault->why : file.error().message);
   return {};
 }
 

@@ -29,7 +29,7 @@ struct SecurityFile {
 
 // A file that is missing gives the defaults. A file that cannot be read or understood is
 // BAD_CONFIG, so that a corrupt file never turns security off.
-std::optional<FatalError> LoadSecurityFile(const std::string& data_dir, SecurityFile* file);
+FatalOr<SecurityFile> LoadSecurityFile(const std::string& data_dir);
 
 // Replaces the file atomically, and fsyncs it.
 std::optional<FatalError> SaveSecurityFile(const std::string& data_dir, const SecurityFile& file);

@@ -187,10 +187,10 @@ std::optional<FatalError> Server::Node::OpenStore() {
   const auto pause = [](Duration time) {
     if (WaitForStopSignal(time)) EndOfStop();
   };
-  if (auto error = NodeSecurity::Load(config, clock, pause, &security)) return error;
+  ASSIGN_OR_RETURN(security, NodeSecurity::Load(config, clock, pause));
   if (security != nullptr) security->Start();
   if (!config.trace_file.empty()) {
-    if (auto error = TraceFile::Open(config.trace_file, &clock, &trace)) return error;
+    ASSIGN_OR_RETURN(trace, TraceFile::Open(config.trace_file, &clock));
   }
   storage::StoreOptions options;
   options.directory = config.data_dir;
@@ -204,11 +204,11 @@ std::optional<FatalError> Server::Node::OpenStore() {
   options.reader_threads = static_cast<int>(config.reader_threads);
   options.images = config.images;
   options.tuning = TuningOf(config);
-  options.obtain_node_id = [this, pause](storage::NodeIdentity* node) {
-    const auto unfit = security == nullptr ? std::nullopt : security->Bind(NodeId(0));
-    return unfit.has_value() ? unfit : ObtainNodeId(config.bootstrap, pause, node);
+  options.obtain_node_id = [this, pause](const storage::NodeIdentity& node) -> FatalOr<NodeId> {
+    if (auto unfit = security == nullptr ? std::nullopt : security->Bind(NodeId(0))) return *unfit;
+    return ObtainNodeId(config.bootstrap, pause, node);
   };
-  if (auto error = storage::RocksStore::Open(options, &store)) return error;
+  ASSIGN_OR_RETURN(store, storage::RocksStore::Open(options));
   store_state = store->recovered();
   store->KeepFreeOfImages(FloorOfImages(config.disk_free_min));
   if (trace != nullptr) trace->SetProcess(identity().node, identity().incarnation);
@@ -357,7 +357,8 @@ std::optional<FatalError> Server::Node::Listen() {
   if (config.http_address.empty()) return std::nullopt;
   HttpPages::Pages made = HealthPages(health, /*secured=*/security != nullptr);
   made["/metrics"] = [this] { return HttpAnswer{200, MetricsPage(front->AddStats(Stats()))}; };
-  return HttpPages::Start(config.http_address, std::move(made), &pages);
+  ASSIGN_OR_RETURN(pages, HttpPages::Start(config.http_address, std::move(made)));
+  return std::nullopt;
 }
 
 void Server::Node::StartThreads() {
@@ -523,17 +524,16 @@ NodeStats Server::Node::Stats() const {
   return stats;
 }
 
-std::optional<FatalError> Server::Start(const ServeConfig& config,
-                                        std::unique_ptr<Server>* server) {
+FatalOr<std::unique_ptr<Server>> Server::Start(const ServeConfig& config) {
   auto node = std::make_unique<Node>(config);
-  if (auto error = node->OpenStore()) return error;
+  if (auto error = node->OpenStore()) return *error;
   node->MakeTransport();
   node->MakeShards();
   node->MakeController();
   const size_t replicas = node->store_state.replicas.size();
   node->OpenReplicas();
   std::unique_ptr<Server> made(new Server(std::move(node)));
-  if (auto error = made->node_->Listen()) return error;
+  if (auto error = made->node_->Listen()) return *error;
   // After Listen, because the first answers would be lost without the front that publishes them.
   made->node_->UpdateHealth();
   made->node_->StartThreads();
@@ -545,8 +545,7 @@ std::optional<FatalError> Server::Start(const ServeConfig& config,
             << " replicas=" << replicas << " seed=" << config.seed
             << " format_level=" << made->node_->store_state.format_level
             << " version=" << kSoftwareVersion;
-  *server = std::move(made);
-  return std::nullopt;
+  return made;
 }
 
 Server::Server(std::unique_ptr<Node> node) : node_(std::move(node)) {}

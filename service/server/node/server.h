@@ -25,8 +25,7 @@ class Server {
  public:
   // Opens the data directory under a new incarnation, and begins to serve. If it fails, nothing
   // keeps running. The error is PORT_IN_USE, TRACE_FILE, or one of RocksStore::Open.
-  static std::optional<FatalError> Start(const ServeConfig& config,
-                                         std::unique_ptr<Server>* server);
+  static FatalOr<std::unique_ptr<Server>> Start(const ServeConfig& config);
   // Reports that the node is not ready, hands over leadership within the shutdown timeout, answers
   // the calls that are running, and closes the store.
   ~Server();

@@ -34,15 +34,13 @@ std::string EventFields(const raft::TraceEvent& event) {
 
 }  // namespace
 
-std::optional<FatalError> TraceFile::Open(const std::string& path, const Clock* clock,
-                                          std::unique_ptr<TraceFile>* file) {
+FatalOr<std::unique_ptr<TraceFile>> TraceFile::Open(const std::string& path, const Clock* clock) {
   const int descriptor = open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
   if (descriptor < 0) {
     return ConfigError(kTraceFile, absl::StrCat("Cannot open the trace file ", path, ": ",
                                                 std::strerror(errno), "."));
   }
-  file->reset(new TraceFile(descriptor, clock));
-  return std::nullopt;
+  return std::unique_ptr<TraceFile>(new TraceFile(descriptor, clock));
 }
 
 TraceFile::~TraceFile() { close(descriptor_); }

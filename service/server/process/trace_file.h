@@ -29,8 +29,7 @@ class TraceFile {
  public:
   // Appends to the file at `path`, and makes it if it is missing. Returns TRACE_FILE if it cannot
   // be opened. `clock` outlives the file.
-  static std::optional<FatalError> Open(const std::string& path, const Clock* clock,
-                                        std::unique_ptr<TraceFile>* file);
+  static FatalOr<std::unique_ptr<TraceFile>> Open(const std::string& path, const Clock* clock);
   ~TraceFile();
   TraceFile(const TraceFile&) = delete;
   TraceFile& operator=(const TraceFile&) = delete;

@@ -46,9 +46,7 @@ class Recovery : public MovingCluster {
   }
 
   storage::RecoveredStore Read(int id) {
-    storage::FoundStore found;
-    EXPECT_FALSE(storage::RecoverImage(node(id).disk().image(), {}, &found).has_value());
-    return found.store;
+    return storage::RecoverImage(node(id).disk().image(), {}).value().store;
   }
 
   RecoveryPlan Plan(const Nodes& survivors, const Nodes& lost) {
@@ -67,12 +65,12 @@ class Recovery : public MovingCluster {
     storage::MemoryDisk& disk = node(id).disk();
     storage::RecoveredStore store;
     EXPECT_FALSE(disk.Recover({Read(id).node.cluster_id, NodeId(id)}, &store).has_value());
-    const auto error =
-        storage::PrepareRecovery(store, plan, cluster().clock().WallTimeMs(), &applied_);
-    if (!error.has_value() && !applied_.writes.empty()) disk.Submit(applied_.writes, [] {});
+    const auto write = storage::PrepareRecovery(store, plan, cluster().clock().WallTimeMs());
+    applied_ = write.value_or(storage::RecoveryWrite());
+    if (!applied_.writes.empty()) disk.Submit(applied_.writes, [] {});
     if (!interrupted) (void)disk.CompleteWrites(disk.PendingWriteSets());
     disk.Crash({0, 0});
-    return error.has_value() ? error->reason : "";
+    return write.has_value() ? "" : write.error().reason;
   }
 
   void Recover(const Nodes& survivors, const Nodes& lost) {

@@ -9,6 +9,7 @@
 #include <fstream>
 #include <memory>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -30,13 +31,18 @@ class CommandLineTest : public testing::Test {
     flags_ = Flags();
     std::vector<std::string> words = {verb, "--data-dir=" + data_, "--cluster-id=c", "--join"};
     words.insert(words.end(), flags.begin(), flags.end());
-    std::optional<FatalError> error = ParseCommandLine(words, &line_, &flags_);
-    FormatConfig format;
-    if (!error.has_value()) {
-      error = line_.verb == "format" ? LoadFormatConfig(flags_, &format)
-                                     : LoadServeConfig(flags_, &serve_);
-    }
+    const std::optional<FatalError> error = LoadWords(words);
     return error.has_value() ? error->message : "";
+  }
+
+  std::optional<FatalError> LoadWords(const std::vector<std::string>& words) {
+    ASSIGN_OR_RETURN(line_, ParseCommandLine(words, &flags_));
+    if (line_.verb == "format") {
+      ASSIGN_OR_RETURN(std::ignore, LoadFormatConfig(flags_));
+    } else {
+      ASSIGN_OR_RETURN(serve_, LoadServeConfig(flags_));
+    }
+    return std::nullopt;
   }
 
   std::string LoadFile(const std::string& verb, const std::string& bytes) {
@@ -88,13 +94,11 @@ TEST_F(CommandLineTest, ARefusalNamesTheMistake) {
 }
 
 TEST_F(CommandLineTest, KeywordsIgnoreCaseAndListsIgnoreBlanks) {
-  ASSERT_FALSE(
-      ParseCommandLine({"Dump", "NODE", "Plan", "--format=JSON", "--data-dir=d"}, &line_, &flags_));
+  line_ =
+      ParseCommandLine({"Dump", "NODE", "Plan", "--format=JSON", "--data-dir=d"}, &flags_).value();
   EXPECT_EQ(line_.verb, "dump");
   EXPECT_THAT(line_.arguments, testing::ElementsAre("node", "Plan"));
-  DumpConfig dump;
-  ASSERT_FALSE(LoadDumpConfig(flags_, "node", &dump));
-  EXPECT_EQ(dump.format, storage::DumpFormat::kJson);
+  EXPECT_EQ(LoadDumpConfig(flags_, "node").value().format, storage::DumpFormat::kJson);
   const std::string id = "00000000-0000-0000-0000-00000000000";
   EXPECT_EQ(Load("format", {"--nojoin", "--node-id=1",
                             absl::StrCat("--initial-voters=1@a:1:", id, "1 , 2@b:1:", id, "2")}),

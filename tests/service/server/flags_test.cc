@@ -26,28 +26,29 @@ constexpr char kDirectory[] = "3f2a41bd-9b0e-4c55-a6f5-1d1c8e0f9a01";
 
 class FlagsTest : public testing::Test {
  protected:
+  // Stores the value in `kept`. Returns the reason of the error, which is empty if there is none.
+  template <typename T>
+  static std::string Keep(const FatalOr<T>& outcome, T* kept) {
+    if (outcome.has_value()) *kept = *outcome;
+    EXPECT_TRUE(outcome.has_value() || outcome.error().exit_code == kExitBadConfig);
+    return outcome.has_value() ? "" : outcome.error().reason;
+  }
+
   // The reason why the words are refused; empty if they are accepted.
   std::string Parse(const std::vector<std::string>& words) {
-    const auto error = ParseCommandLine(words, &line_, &flags_);
-    return error.has_value() ? error->reason : "";
+    return Keep(ParseCommandLine(words, &flags_), &line_);
   }
 
   std::string Serve(std::vector<std::string> words) {
     words.insert(words.end(), {"--data-dir=d", "--cluster-id=c", "--node-id=1"});
     const std::string refused = Parse(words);
-    if (!refused.empty()) return refused;
-    const auto error = LoadServeConfig(flags_, &serve_);
-    if (!error.has_value()) return "";
-    EXPECT_EQ(error->exit_code, kExitBadConfig);
-    return error->reason;
+    return refused.empty() ? Keep(LoadServeConfig(flags_), &serve_) : refused;
   }
 
   std::string Format(std::vector<std::string> words) {
     words.insert(words.end(), {"format", "--data-dir=d", "--cluster-id=c", "--node-id=1"});
     const std::string refused = Parse(words);
-    if (!refused.empty()) return refused;
-    const auto error = LoadFormatConfig(flags_, &format_);
-    return error.has_value() ? error->reason : "";
+    return refused.empty() ? Keep(LoadFormatConfig(flags_), &format_) : refused;
   }
 
   std::string WriteFile(const std::string& text) {
@@ -81,7 +82,7 @@ TEST_F(FlagsTest, EachWayToWriteAFlagIsTheSame) {
     // Serve adds another --node-id after this one, and the last one counts.
     EXPECT_EQ(serve_.node, NodeId(1));
     ASSERT_EQ(Parse(way), "");
-    ASSERT_FALSE(LoadServeConfig(flags_, &serve_).has_value());
+    serve_ = LoadServeConfig(flags_).value();
     EXPECT_EQ(serve_.node, NodeId(7)) << way.front();
   }
 }
@@ -125,7 +126,7 @@ TEST_F(FlagsTest, AFlagFileSetsFlags) {
   const std::string path =
       WriteFile("# The node.\n--data-dir=here\n\n  --node-id=4\n--cluster_id=one two\n");
   ASSERT_EQ(Parse({"--flagfile=" + path}), "");
-  ASSERT_FALSE(LoadServeConfig(flags_, &serve_).has_value());
+  serve_ = LoadServeConfig(flags_).value();
   EXPECT_EQ(serve_.data_dir, "here");
   EXPECT_EQ(serve_.node, NodeId(4));
   EXPECT_EQ(serve_.cluster_id, "one two");
@@ -144,23 +145,23 @@ TEST_F(FlagsTest, TheLastSettingCounts) {
 }
 
 TEST_F(FlagsTest, IdentityIsRequired) {
-  EXPECT_TRUE(LoadServeConfig(flags_, &serve_).has_value());
+  EXPECT_FALSE(LoadServeConfig(flags_).has_value());
   ASSERT_EQ(Parse({"--data-dir=d"}), "");
-  const auto error = LoadServeConfig(flags_, &serve_);
-  ASSERT_TRUE(error.has_value());
-  EXPECT_EQ(error->reason, kBadFlag);
-  EXPECT_TRUE(absl::StrContains(error->message, "--cluster-id")) << error->message;
+  const auto refused = LoadServeConfig(flags_);
+  ASSERT_FALSE(refused.has_value());
+  EXPECT_EQ(refused.error().reason, kBadFlag);
+  EXPECT_TRUE(absl::StrContains(refused.error().message, "--cluster-id"))
+      << refused.error().message;
 }
 
 TEST_F(FlagsTest, OnlyAFounderNeedsANodeId) {
   ASSERT_EQ(Parse({"--data-dir=d", "--cluster-id=c", "--join"}), "");
-  EXPECT_FALSE(LoadServeConfig(flags_, &serve_).has_value());
-  EXPECT_FALSE(LoadFormatConfig(flags_, &format_).has_value());
-  EXPECT_EQ(format_.request.node, NodeId(0));
+  EXPECT_TRUE(LoadServeConfig(flags_).has_value());
+  EXPECT_EQ(LoadFormatConfig(flags_).value().request.node, NodeId(0));
   ASSERT_EQ(Parse({"--nojoin", absl::StrCat("--initial-voters=1@h:1:", kDirectory)}), "");
-  const auto error = LoadFormatConfig(flags_, &format_);
-  ASSERT_TRUE(error.has_value());
-  EXPECT_TRUE(absl::StrContains(error->message, "--node-id")) << error->message;
+  const auto refused = LoadFormatConfig(flags_);
+  ASSERT_FALSE(refused.has_value());
+  EXPECT_TRUE(absl::StrContains(refused.error().message, "--node-id")) << refused.error().message;
 }
 
 TEST_F(FlagsTest, TheListenAddressIsAdvertisedUnlessItIsAWildcard) {
@@ -198,9 +199,9 @@ TEST_F(FlagsTest, TheDiskKeepsRoomForTheWriteAheadLog) {
   EXPECT_EQ(serve_.disk_free_min, uint64_t{512} << 20);
   EXPECT_EQ(Serve({"--disk-free-min-bytes=268435455"}), kBadFlag);
   ASSERT_EQ(Serve({"--disk-free-min-bytes=268435456"}), "");
+  EXPECT_EQ(serve_.disk_free_min, uint64_t{256} << 20);
   EXPECT_EQ(Serve({"--disk-free-min-bytes=268435456", "--unsynced-bytes-max=67108865"}), kBadConfig)
       << "data on its way could fill the disk";
-  EXPECT_EQ(serve_.disk_free_min, uint64_t{256} << 20);
 }
 
 TEST_F(FlagsTest, TheDefaultOfTheFreeSpaceFollowsTheUnsyncedBytes) {
@@ -253,7 +254,7 @@ TEST_F(FlagsTest, VotersThatCannotBeReadAreExplained) {
   const std::string good = absl::StrCat("1@h:1:", kDirectory);
   const auto explanation = [this](const std::string& voters) {
     EXPECT_EQ(Format({"--initial-voters=" + voters}), kBadFlag) << voters;
-    return LoadFormatConfig(flags_, &format_)->message;
+    return LoadFormatConfig(flags_).error_or(FatalError()).message;
   };
   for (const std::string& bad : {std::string("1@h:1"), absl::StrCat("0@h:1:", kDirectory),
                                  absl::StrCat("1@0.0.0.0:1:", kDirectory)}) {
@@ -272,14 +273,14 @@ TEST_F(FlagsTest, AJoinerNeedsNoDirectoryId) {
 
 TEST_F(FlagsTest, OnlyDevTakesPortZero) {
   ASSERT_EQ(Parse({"dev", "--listen-address=host:0", "--http-address=host:0"}), "");
-  EXPECT_FALSE(LoadDevConfig(flags_, &serve_).has_value());
+  EXPECT_TRUE(LoadDevConfig(flags_).has_value());
   EXPECT_EQ(Serve({"--http-address=host:1"}), kBadFlag);
   EXPECT_EQ(Serve({"--listen-address=host:2", "--http-address=host:0"}), kBadFlag);
 }
 
 TEST_F(FlagsTest, GivenFlagsWinOverTheDefaultsOfDev) {
   ASSERT_EQ(Parse({"dev", "--shards=3", "--disk-free-min-bytes=1GiB"}), "");
-  ASSERT_FALSE(LoadDevConfig(flags_, &serve_).has_value());
+  serve_ = LoadDevConfig(flags_).value();
   EXPECT_EQ(serve_.shards, 3u);
   EXPECT_EQ(serve_.disk_free_min, uint64_t{1} << 30);
 }
@@ -288,7 +289,7 @@ TEST_F(FlagsTest, DevJoinsNoCluster) {
   for (const char* flag : {"--cluster-id=c", "--node-id=2", "--bootstrap=a:1", "--join"}) {
     flags_ = Flags();
     ASSERT_EQ(Parse({"dev", flag}), "");
-    EXPECT_TRUE(LoadDevConfig(flags_, &serve_).has_value()) << flag;
+    EXPECT_FALSE(LoadDevConfig(flags_).has_value()) << flag;
   }
 }
 
@@ -304,10 +305,10 @@ TEST_F(FlagsTest, OnlyTheFounderAppliesTheFoundingRule) {
                     "--kube-api=https://fd00::1:6443"}),
             "");
   EXPECT_FALSE(format_.request.initial_voters.has_value());
-  ASSERT_FALSE(LoadFounderConfig(flags_, &founder).has_value());
+  founder = LoadFounderConfig(flags_).value();
   EXPECT_FALSE(founder.has_value());
   ASSERT_EQ(Format({"--founder=1@a:7101"}), "");
-  ASSERT_FALSE(LoadFounderConfig(flags_, &founder).has_value());
+  founder = LoadFounderConfig(flags_).value();
   ASSERT_TRUE(founder.has_value());
   EXPECT_EQ(founder->address, "a:7101");
   EXPECT_EQ(founder->required_peers.size(), 2u);
@@ -325,21 +326,18 @@ TEST_F(FlagsTest, FlagsOfTheFoundingRuleAreNeverIgnored) {
                                              {"--founder=1@a:1", "--bootstrap=a:1,b:1"},
                                              {"--join", "--found-with=a:1"}}) {
     flags_ = Flags();
-    std::optional<FounderConfig> founder;
-    EXPECT_TRUE(Format(words) == kBadFlag || LoadFounderConfig(flags_, &founder).has_value())
-        << words[1];
+    EXPECT_TRUE(Format(words) == kBadFlag || !LoadFounderConfig(flags_).has_value()) << words[1];
   }
 }
 
 TEST_F(FlagsTest, DumpOfALogNeedsAPartition) {
-  DumpConfig dump;
   ASSERT_EQ(Parse({"dump", "log", "--data-dir=d"}), "");
-  EXPECT_TRUE(LoadDumpConfig(flags_, "log", &dump).has_value());
-  EXPECT_FALSE(LoadDumpConfig(flags_, "node", &dump).has_value());
-  EXPECT_FALSE(LoadDumpConfig(flags_, "quorum-state", &dump).has_value());
-  EXPECT_TRUE(LoadDumpConfig(flags_, "snapshot", &dump).has_value());
+  EXPECT_FALSE(LoadDumpConfig(flags_, "log").has_value());
+  EXPECT_TRUE(LoadDumpConfig(flags_, "node").has_value());
+  EXPECT_TRUE(LoadDumpConfig(flags_, "quorum-state").has_value());
+  EXPECT_FALSE(LoadDumpConfig(flags_, "snapshot").has_value());
   ASSERT_EQ(Parse({"dump", "log", "--partition=17:3", "--from-offset=5"}), "");
-  ASSERT_FALSE(LoadDumpConfig(flags_, "log", &dump).has_value());
+  const DumpConfig dump = LoadDumpConfig(flags_, "log").value();
   EXPECT_EQ(dump.partition, (PartitionId{TopicId(17), 3}));
   EXPECT_EQ(dump.from, Offset(5));
 }

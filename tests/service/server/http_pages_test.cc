@@ -60,8 +60,7 @@ class HttpPagesTest : public testing::Test {
     HttpPages::Pages pages;
     pages["/count"] = [this] { return HttpAnswer{200, absl::StrCat("count ", ++count_, "\n")}; };
     pages["/sick"] = [] { return HttpAnswer{503, "not now\n"}; };
-    const auto error = HttpPages::Start(absl::StrCat("127.0.0.1:", port_), pages, &pages_);
-    CHECK(!error.has_value()) << *error;
+    pages_ = HttpPages::Start(absl::StrCat("127.0.0.1:", port_), pages).value();
   }
 
   const uint16_t port_ = FreePort();
@@ -91,18 +90,16 @@ TEST_F(HttpPagesTest, EachErrorHasItsStatus) {
 }
 
 TEST_F(HttpPagesTest, APortInUseIsBadConfiguration) {
-  std::unique_ptr<HttpPages> second;
-  const auto error = HttpPages::Start(absl::StrCat("127.0.0.1:", port_), {}, &second);
-  ASSERT_TRUE(error.has_value());
-  EXPECT_EQ(error->exit_code, kExitBadConfig);
-  EXPECT_EQ(error->reason, kPortInUse);
+  const auto second = HttpPages::Start(absl::StrCat("127.0.0.1:", port_), {});
+  ASSERT_FALSE(second.has_value());
+  EXPECT_EQ(second.error().exit_code, kExitBadConfig);
+  EXPECT_EQ(second.error().reason, kPortInUse);
 }
 
 TEST_F(HttpPagesTest, AMalformedAddressIsNotCalledAPortInUse) {
-  std::unique_ptr<HttpPages> second;
-  const auto error = HttpPages::Start("127.0.0.1:http", {}, &second);
-  ASSERT_TRUE(error.has_value());
-  EXPECT_EQ(error->reason, kBadConfig);
+  const auto second = HttpPages::Start("127.0.0.1:http", {});
+  ASSERT_FALSE(second.has_value());
+  EXPECT_EQ(second.error().reason, kBadConfig);
 }
 
 }  // namespace

@@ -36,8 +36,7 @@ class NodeObserverTest : public testing::Test {
     outputs.hints = &hints_;
     const std::string path = TracePath();
     std::remove(path.c_str());
-    const auto error = TraceFile::Open(path, &clock_, &trace_);
-    EXPECT_FALSE(error.has_value());
+    trace_ = TraceFile::Open(path, &clock_).value();
     trace_->SetProcess(NodeId(1), Incarnation(4));
     outputs.trace = trace_.get();
     observer_ = std::make_unique<NodeObserver>(&stats_, &clock_, std::move(outputs));
@@ -247,11 +246,10 @@ TEST_F(NodeObserverTest, TheTraceHasOneObjectPerLine) {
 
 TEST(TraceFileTest, APathThatCannotBeOpenedIsBadConfiguration) {
   const FakeClock clock;
-  std::unique_ptr<TraceFile> trace;
-  const auto error = TraceFile::Open("/does/not/exist/trace", &clock, &trace);
-  ASSERT_TRUE(error.has_value());
-  EXPECT_EQ(error->exit_code, kExitBadConfig);
-  EXPECT_EQ(error->reason, kTraceFile);
+  const auto trace = TraceFile::Open("/does/not/exist/trace", &clock);
+ASSERT_FALSE(trace.has_value());
+  EXPECT_EQ(trace.error().exit_code, kExitBadConfig);
+  EXPECT_EQ(trace.error().reason, kTraceFile);
 }
 
 TEST_F(NodeObserverTest, ANewDiskAndANewVoterRaiseNoAlarm) {

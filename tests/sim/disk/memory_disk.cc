@@ -75,8 +75,7 @@ void MemoryDisk::SetObservers(std::function<void()> writes_pending,
 
 std::optional<FatalError> MemoryDisk::Format(const FormatPlan& plan) {
   if (!image_.empty()) {
-    FoundStore found;
-    if (auto error = ReadNodeRecords(image_, &found)) return error;
+    ASSIGN_OR_RETURN(const FoundStore found, ReadNodeRecords(image_));
     const NodeIdentity& node = found.store.node;
     if (auto error = CheckIdentity(node, {plan.identity.cluster_id, plan.identity.node})) {
       return error;
@@ -108,15 +107,14 @@ std::optional<FatalError> MemoryDisk::Recover(const ExpectedIdentity& expected,
                                               RecoveredStore* result) {
   if (image_.empty()) return IdentityError(kNotFormatted, "The disk is blank.");
   MemoryImage recovered = image_;
-  FoundStore found;
-  if (auto error = ReadNodeRecords(recovered, &found)) return error;
+  ASSIGN_OR_RETURN(FoundStore found, ReadNodeRecords(recovered));
   // A restarted process also reads the writes that are only in the page cache.
   uint64_t number = found.synced_number;
   for (const WriteSet& set : page_cache_) {
     Apply(set, &recovered);
     EncodeSyncedNumber(++number, &recovered);
   }
-  if (auto error = RecoverImage(recovered, RecoveryBudget(), &found)) return error;
+  ASSIGN_OR_RETURN(found, RecoverImage(recovered, RecoveryBudget()));
   if (auto error = CheckIdentity(found.store.node, expected)) return error;
   if (auto error = CheckFloor(found.synced_number)) return error;
 
@@ -230,8 +228,7 @@ void MemoryDisk::PowerCut() {
   if (!platter_.has_value()) return;
   image_ = *std::move(platter_);
   platter_.reset();
-  FoundStore found;
-  if (!ReadNodeRecords(image_, &found).has_value()) synced_number_ = found.synced_number;
+  if (const auto found = ReadNodeRecords(image_)) synced_number_ = found->synced_number;
 }
 
 MemoryDisk::Directory MemoryDisk::SaveDirectory() const {
@@ -246,9 +243,7 @@ void MemoryDisk::RestoreDirectory(Directory directory) {
   floor_ = directory.floor;
   images_->RestoreFiles(directory.image_files);
   fence_.reset();
-  FoundStore found;
-  CHECK(!ReadNodeRecords(image_, &found).has_value());
-  synced_number_ = found.synced_number;
+  synced_number_ = ReadNodeRecords(image_).value().synced_number;
 }
 
 void MemoryDisk::ForgetReplicas() {

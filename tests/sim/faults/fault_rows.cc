@@ -72,8 +72,7 @@ void Faults::DamageAnyRow(SimNode& node) {
 
 // The operator replaces such a disk. The old one may come back later, so it stays undamaged.
 void Faults::DamageNodeRow(SimNode& node, ColumnFamily family, const std::string& key) {
-  storage::FoundStore found;
-  if (!storage::RecoverImage(WithFlippedBit(node, family, key, prng_), {}, &found).has_value()) {
+  if (storage::RecoverImage(WithFlippedBit(node, family, key, prng_), {}).has_value()) {
     return world_.failure.Report("damage", ToText(node.key()), " accepts a damaged row of ",
                                  storage::NameOf(family));
   }

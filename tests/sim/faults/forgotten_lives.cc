@@ -22,9 +22,7 @@ namespace quorum::sim {
 namespace {
 
 storage::FoundStore ReadNode(const storage::MemoryImage& image) {
-  storage::FoundStore found;
-  CHECK(!storage::ReadNodeRecords(image, &found).has_value());
-  return found;
+  return storage::ReadNodeRecords(image).value();
 }
 
 // How a directory with the content of `image` would introduce its next start to other nodes. Null

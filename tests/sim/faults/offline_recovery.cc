@@ -9,9 +9,7 @@
 namespace quorum::sim {
 
 Inspection Inspect(const storage::MemoryImage& image) {
-  storage::FoundStore found;
-  CHECK(!storage::RecoverImage(image, {}, &found).has_value());
-  return storage::Inspect(found.store);
+  return storage::Inspect(storage::RecoverImage(image, {}).value().store);
 }
 
 void Apply(const RecoveryPlan& plan, SimNode& node, Prng& prng) {
@@ -20,9 +18,7 @@ void Apply(const RecoveryPlan& plan, SimNode& node, Prng& prng) {
   for (bool finished = false; !finished;) {
     storage::RecoveredStore store;
     CHECK(!disk.Recover({plan.cluster_id, node.id()}, &store).has_value());
-    storage::RecoveryWrite write;
-    const auto error = storage::PrepareRecovery(store, plan, node.clock().WallTimeMs(), &write);
-    CHECK(!error.has_value()) << *error;
+    auto write = storage::PrepareRecovery(store, plan, node.clock().WallTimeMs()).value();
     if (!write.writes.empty()) disk.Submit(std::move(write.writes), [] {});
     finished = prng.Chance(600'000);
     if (finished) (void)disk.CompleteWrites(disk.PendingWriteSets());

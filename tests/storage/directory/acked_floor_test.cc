@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "tests/storage/outcomes.h"
 #include "tests/storage/rocksdb/store_harness.h"
 
 namespace quorum::storage {
@@ -15,18 +16,9 @@ class AckedFloorTest : public ::testing::Test {
     EXPECT_FALSE(AckedFloor::Create(path_, kDirectory).has_value());
   }
 
-  std::unique_ptr<AckedFloor> OpenFloor() {
-    std::unique_ptr<AckedFloor> floor;
-    const auto error = AckedFloor::Open(path_, &floor);
-    EXPECT_FALSE(error.has_value()) << *error;
-    return floor;
-  }
+  std::unique_ptr<AckedFloor> OpenFloor() { return OrDie(AckedFloor::Open(path_)); }
 
-  std::string ReasonOfOpenFloor() {
-    std::unique_ptr<AckedFloor> floor;
-    const auto error = AckedFloor::Open(path_, &floor);
-    return error.has_value() ? error->reason : "none";
-  }
+  std::string ReasonOfOpenFloor() { return RefusalOf(AckedFloor::Open(path_)); }
 
   void FlipBit(size_t byte, int bit) {
     std::string bytes = ReadFile(path_);

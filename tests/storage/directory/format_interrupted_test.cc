@@ -23,6 +23,7 @@
 
 #include "base/check.h"
 #include "storage/directory/data_directory.h"
+#include "tests/storage/outcomes.h"
 #include "tests/storage/rocksdb/store_harness.h"
 
 namespace quorum::storage {
@@ -56,9 +57,7 @@ bool WillChangeAFile(const user_regs_struct& registers) {
 [[noreturn]] void FormatTraced(const std::string& directory) {
   CHECK_EQ(ptrace(PTRACE_TRACEME, 0, nullptr, nullptr), 0);
   raise(SIGSTOP);
-  FormatResult result;
-  const auto error = Format(directory, MakeRequest(), RocksEngine(), &result);
-  _exit(error.has_value() ? 1 : 0);
+  _exit(Format(directory, MakeRequest(), RocksEngine()).has_value() ? 0 : 1);
 }
 
 // Copies the directory before each change that Format makes. A copy holds exactly what would be
@@ -108,10 +107,9 @@ TEST(FormatInterrupted, AnywhereIsFinishedByTheNextFormat) {
     ++reasons[reason];
     EXPECT_TRUE(reason == kHalfFormatted || reason == kNotFormatted || reason == "none")
         << "place " << place << ": " << reason;
-    FormatResult result;
-    const auto error = Format(directory, MakeRequest(), RocksEngine(), &result);
-    EXPECT_FALSE(error.has_value()) << "place " << place << ": " << *error;
-    EXPECT_EQ(result.already_formatted, reason == "none");
+    const auto result = Format(directory, MakeRequest(), RocksEngine());
+    ASSERT_TRUE(result.has_value()) << "place " << place << ": " << result.error();
+    EXPECT_EQ(result->already_formatted, reason == "none");
     EXPECT_EQ(ReasonOfOpen(MakeOptions(directory)), "none") << "place " << place;
     fs::remove_all(directory);
   }

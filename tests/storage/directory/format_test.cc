@@ -11,6 +11,7 @@
 #include <system_error>
 
 #include "storage/directory/data_directory.h"
+#include "tests/storage/outcomes.h"
 #include "tests/storage/rocksdb/store_harness.h"
 
 namespace {
@@ -40,9 +41,10 @@ class FormatTest : public ::testing::Test {
   FormatTest() : directory_(FreshPath("data")) {}
 
   std::string ReasonOfFormat(const FormatRequest& request) {
-    const auto error = Format(directory_, request, RocksEngine(), &result_);
-    if (error.has_value()) exit_code_ = error->exit_code;
-    return error.has_value() ? error->reason : "none";
+    const auto result = Format(directory_, request, RocksEngine());
+    result_ = result.value_or(FormatResult());
+    if (!result.has_value()) exit_code_ = result.error().exit_code;
+    return RefusalOf(result);
   }
 
   const std::string directory_;
@@ -69,12 +71,10 @@ TEST_F(FormatTest, JoinsBlank) {
 
 TEST_F(FormatTest, MakesOnlyTheLastFolder) {
   const std::string nested = directory_ + "/a/";
-  const auto error = Format(nested, MakeRequest(), RocksEngine(), &result_);
-  ASSERT_TRUE(error.has_value());
-  EXPECT_EQ(error->reason, kBadRequest);
+  EXPECT_EQ(RefusalOf(Format(nested, MakeRequest(), RocksEngine())), kBadRequest);
   EXPECT_FALSE(fs::exists(directory_));
   fs::create_directory(directory_);
-  EXPECT_FALSE(Format(nested, MakeRequest(), RocksEngine(), &result_).has_value());
+  EXPECT_EQ(RefusalOf(Format(nested, MakeRequest(), RocksEngine())), "none");
   EXPECT_EQ(ReasonOfOpen(MakeOptions(nested)), "none");
 }
 
@@ -194,10 +194,7 @@ TEST_F(FormatTest, AHalfFormattedDirectoryIsRefusedByOpenAndFinishedByFormat) {
   fs::create_directories(DatabasePath(directory_));
   finished("empty database folder");
   make_floor();
-  {
-    std::unique_ptr<RocksDatabase> database;
-    ASSERT_FALSE(RocksDatabase::Create(DatabasePath(directory_), RocksTuning(), DieOf, &database));
-  }
+  OrDie(RocksDatabase::Create(DatabasePath(directory_), RocksTuning(), DieOf));
   finished("database without a marker");
 }
 

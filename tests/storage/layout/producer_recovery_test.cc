@@ -17,6 +17,7 @@
 #include "storage/layout/recover.h"
 #include "storage/layout/write_encoder.h"
 #include "tests/sim/disk/memory_image.h"
+#include "tests/storage/outcomes.h"
 #include "tests/storage/store_fixtures.h"
 
 namespace quorum::storage {
@@ -67,8 +68,7 @@ class ProducerRecoveryTest : public ::testing::Test {
   }
 
   const RecoveredReplica& Recover() {
-    const auto error = RecoverImage(image_, RecoveryBudget(), &recovered_);
-    EXPECT_FALSE(error.has_value()) << error->message;
+    recovered_ = OrDie(RecoverImage(image_, RecoveryBudget()));
     const RecoveredReplica* replica = FindReplica(recovered_.store, kPartition);
     EXPECT_NE(replica, nullptr);
     return *replica;

@@ -13,6 +13,7 @@
 #include "storage/layout/value_codec.h"
 #include "storage/layout/write_encoder.h"
 #include "tests/sim/disk/memory_image.h"
+#include "tests/storage/outcomes.h"
 #include "tests/storage/store_fixtures.h"
 
 namespace quorum::storage {
@@ -40,7 +41,9 @@ class RecoverTest : public ::testing::Test {
   }
 
   std::optional<FatalError> Recover() {
-    return RecoverImage(image_, RecoveryBudget(), &recovered_);
+    recovered_ = FoundStore();
+    ASSIGN_OR_RETURN(recovered_, RecoverImage(image_, RecoveryBudget()));
+    return std::nullopt;
   }
   std::string ReasonOfRecover() {
     const auto error = Recover();
@@ -223,7 +226,7 @@ TEST_F(RecoverTest, TheTailIsCheckedAtLeastAsFarAsTheBudgetGoes) {
   RecoveryBudget one_batch;
   one_batch.total_bytes = 1;
   one_batch.replica_bytes_min = 1;
-  ASSERT_FALSE(RecoverImage(image_, one_batch, &recovered_).has_value());
+  recovered_ = OrDie(RecoverImage(image_, one_batch));
   EXPECT_FALSE(FindReplica(recovered_.store, kPartition)->damage.has_value());
   EXPECT_EQ(FindReplica(recovered_.store, kPartition)->log_end, Offset(8));
   EXPECT_THAT(DamageOf(kPartition), HasSubstr("batch at offset 0 is corrupt"));
@@ -237,7 +240,7 @@ TEST_F(RecoverTest, TheSumOfTheVoterRowsShowsALostSetWithoutReadingTheLog) {
   for (const int64_t row : {0, 2}) {
     MemoryImage lost = image_;
     lost.Delete(ColumnFamily::kVoters, OffsetKey(kPartition, Offset(row)));
-    ASSERT_FALSE(RecoverImage(lost, RecoveryBudget{1, 1}, &recovered_).has_value());
+    recovered_ = OrDie(RecoverImage(lost, RecoveryBudget{1, 1}));
     EXPECT_TRUE(FindReplica(recovered_.store, kPartition)->damage.has_value()) << row;
     EXPECT_TRUE(FindReplica(recovered_.store, kPartition)->voters_unknown) << row;
   }
@@ -260,7 +263,7 @@ TEST_F(RecoverTest, AStartChecksLessOnlyOfALogWithTheSumOfItsVoterRows) {
   Apply(PutProducers{kPartition, ProducerSummary{Offset(8), Offset(8), 0}, {}, {}});
   ASSERT_TRUE(image_.FlipBit(ColumnFamily::kLog, 0, 300));
   const auto finds_the_first_batch = [&] {
-    EXPECT_FALSE(RecoverImage(image_, RecoveryBudget{1, 8 << 10, 8}, &recovered_).has_value());
+    recovered_ = OrDie(RecoverImage(image_, RecoveryBudget{1, 8 << 10, 8}));
     return FindReplica(recovered_.store, kPartition)->damage.has_value();
   };
   EXPECT_TRUE(finds_the_first_batch());
@@ -365,7 +368,7 @@ class ImageWithDamagedTable : public MemoryImage {
 TEST_F(RecoverTest, TheVotersAreUnknownOnlyIfDamageMayHideASet) {
   MakeLog(kPartition);
   const auto voters_unknown = [&](const Image& image) {
-    EXPECT_FALSE(RecoverImage(image, RecoveryBudget(), &recovered_).has_value());
+    recovered_ = OrDie(RecoverImage(image, RecoveryBudget()));
     const RecoveredReplica& replica = *FindReplica(recovered_.store, kPartition);
     EXPECT_TRUE(replica.damage.has_value());
     return replica.voters_unknown;

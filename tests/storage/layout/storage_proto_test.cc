@@ -11,6 +11,7 @@
 #include "storage/layout/starts_codec.h"
 #include "storage/layout/value_codec.h"
 #include "tests/sim/disk/memory_image.h"
+#include "tests/storage/outcomes.h"
 #include "tests/storage/start_fixtures.h"
 #include "tests/storage/store_fixtures.h"
 
@@ -254,11 +255,9 @@ TEST(StorageProto, Recoveries) {
   EXPECT_EQ(message.partitions(0).old_voters(0).directory_id(), kDirectory.ToBytes());
   const std::string payload = message.SerializeAsString();
   image.Put(kRecoveries.family, kRecoveries.key, SealValue(kRecoveries, payload));
-  RecoveryReport read;
-  EXPECT_FALSE(ReadRecoveries(image, &read).has_value());
-  EXPECT_EQ(read, report);
+  EXPECT_EQ(OrDie(ReadRecoveries(image)), report);
   image.Put(kRecoveries.family, kRecoveries.key, SealValue(kRecoveries, payload + "x"));
-  EXPECT_EQ(ReadRecoveries(image, &read).value().reason, kCorrupt);
+  EXPECT_EQ(RefusalOf(ReadRecoveries(image)), kCorrupt);
 }
 
 TEST(StorageProto, ReplicaStart) {

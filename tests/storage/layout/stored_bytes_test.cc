@@ -46,17 +46,17 @@ Rewrite ThroughRecord(absl::string_view key, bool (*copy)(const Image&, Operatio
 }
 
 bool CopyRecoveries(const Image& from, OperationSink* to) {
-  RecoveryReport report;
-  if (ReadRecoveries(from, &report).has_value()) return false;
-  EncodeRecoveries(report, to);
+  const FatalOr<RecoveryReport> report = ReadRecoveries(from);
+  if (!report.has_value()) return false;
+  EncodeRecoveries(*report, to);
   return true;
 }
 
 bool CopyRefusedBy(const Image& from, OperationSink* to) {
-  StoredStarts stored;
-  if (ReadStarts(from, 0, Incarnation(0), &stored).has_value()) return false;
+  const FatalOr<StoredStarts> stored = ReadStarts(from, 0, Incarnation(0));
+  if (!stored.has_value()) return false;
   KnownStarts starts((StoredStarts()));
-  for (const ReplicaKey& voter : stored.refused_by) starts.SetRefusedBy(voter, true);
+  for (const ReplicaKey& voter : stored->refused_by) starts.SetRefusedBy(voter, true);
   EncodeKnownStarts(&starts, to);
   return true;
 }

@@ -107,18 +107,17 @@ class DamageTest : public ::testing::Test {
   // Checks a damaged copy as a server does before it writes. Fails the test if the damage is not
   // noticed.
   void Judge(const std::string& copy, const std::string& fault, Outcomes* outcomes) {
-    std::unique_ptr<ReadOnlyStore> store;
-    FoundStore found;
-    auto error = ReadOnlyStore::Open(copy, RocksEngine(), &store);
-    if (!error.has_value()) error = store->Recover(MakeExpected(), RecoveryBudget(), &found);
-    if (error.has_value()) {
+    auto store = ReadOnlyStore::Open(copy, RocksEngine());
+    const auto found = store.and_then(
+        [](const auto& opened) { return opened->Recover(MakeExpected(), RecoveryBudget()); });
+    if (!found.has_value()) {
       ++outcomes->refused;
-      EXPECT_EQ(error->exit_code, kExitDamage) << fault << ": " << *error;
-      EXPECT_FALSE(error->reason.empty());
+      EXPECT_EQ(found.error().exit_code, kExitDamage) << fault << ": " << found.error();
+      EXPECT_FALSE(found.error().reason.empty());
     } else {
-      ++(IsComplete(*store, found, fault) ? outcomes->complete : outcomes->quarantined);
+      ++(IsComplete(**store, *found, fault) ? outcomes->complete : outcomes->quarantined);
     }
-    store.reset();
+    store = nullptr;
     fs::remove_all(copy);
   }
 
@@ -296,8 +295,9 @@ TEST_F(DamageTest, ARefusalChangesNothing) {
 // of the errors. It must change nothing.
 std::string DumpOf(const std::string& directory) {
   const std::string before = Snapshot(directory);
-  std::unique_ptr<ReadOnlyStore> store;
-  if (auto error = ReadOnlyStore::Salvage(directory, RocksEngine(), &store)) return error->reason;
+  auto salvaged = ReadOnlyStore::Salvage(directory, RocksEngine());
+  if (!salvaged.has_value()) return salvaged.error().reason;
+  std::unique_ptr<ReadOnlyStore>& store = *salvaged;
   std::string text;
   const auto add = [&text](const std::string& line) {
     const size_t at = line.find("base_offset=");

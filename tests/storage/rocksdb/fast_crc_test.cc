@@ -10,15 +10,14 @@
 
 #include "base/crc32c.h"
 #include "base/prng.h"
+#include "tests/storage/outcomes.h"
 #include "tests/storage/rocksdb/store_harness.h"
 
 namespace quorum::storage {
 namespace {
 
 TEST(FastCrcTest, RocksDbCallsOurs) {
-  std::unique_ptr<RocksDatabase> database;
-  ASSERT_FALSE(
-      RocksDatabase::Create(FreshPath("crc"), RocksTuning(), DieOf, &database).has_value());
+  const auto database = OrDie(RocksDatabase::Create(FreshPath("crc"), RocksTuning(), DieOf));
   RocksSink sink(database.get());
   sink.Put(ColumnFamily::kLog, "key", std::string(100'000, 'v'));
   const uint64_t before = BytesOfFastCrc();

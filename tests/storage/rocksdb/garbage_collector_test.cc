@@ -17,6 +17,7 @@
 
 #include "absl/strings/match.h"
 #include "base/check.h"
+#include "tests/storage/outcomes.h"
 #include "tests/storage/rocksdb/store_harness.h"
 #include "tests/storage/start_fixtures.h"
 
@@ -326,8 +327,7 @@ struct StallWait : google::LogSink {
 // long as a full disk or a lost file keeps the automatic compactions from running.
 TEST(GarbageCollectorEnd, DoesNotWaitForAWriteStallToEnd) {
   const std::string path = FreshPath("stall");
-  std::unique_ptr<RocksDatabase> database;
-  ASSERT_FALSE(RocksDatabase::Create(path, RocksTuning(), DieOf, &database));
+  auto database = OrDie(RocksDatabase::Create(path, RocksTuning(), DieOf));
   rocksdb::DB* const db = database->db();
   database->LimitCompactions(0);
   rocksdb::FlushOptions at_once;

@@ -21,6 +21,7 @@
 #include "storage/layout/dump.h"
 #include "storage/layout/key_codec.h"
 #include "storage/rocksdb/rocks_database.h"
+#include "tests/storage/outcomes.h"
 #include "tests/storage/rocksdb/store_harness.h"
 
 namespace quorum::storage {
@@ -60,8 +61,7 @@ std::unique_ptr<RocksDatabase> OpenDatabase(const std::string& directory,
   // Open schedules compactions, which would replace the tables before they can be disabled.
   std::promise<void> disabled;
   BlockCompactionThreads(disabled.get_future());
-  std::unique_ptr<RocksDatabase> database;
-  CHECK(!RocksDatabase::Open(DatabasePath(directory), RocksTuning(), fatal, &database));
+  auto database = OrDie(RocksDatabase::Open(DatabasePath(directory), RocksTuning(), fatal));
   for (const ColumnFamily family : kColumnFamilies) {
     CHECK(database->db()
               ->SetOptions(database->handle(family), {{"disable_auto_compactions", "true"}})
@@ -126,17 +126,16 @@ class LevelsTest : public ::testing::Test {
 
   // The state of each replica as a start finds it. Empty if the store is refused.
   std::vector<std::string> Recover() const {
-    std::unique_ptr<ReadOnlyStore> store;
-    FoundStore found;
-    auto error = ReadOnlyStore::Open(directory_, RocksEngine(), &store);
-    if (!error.has_value()) error = store->Recover(MakeExpected(), RecoveryBudget(), &found);
-    if (error.has_value()) {
-      EXPECT_EQ(error->exit_code, kExitDamage) << *error;
+    const auto store = ReadOnlyStore::Open(directory_, RocksEngine());
+    const auto found = store.and_then(
+        [](const auto& opened) { return opened->Recover(MakeExpected(), RecoveryBudget()); });
+    if (!found.has_value()) {
+      EXPECT_EQ(found.error().exit_code, kExitDamage) << found.error();
       return {};
     }
     std::vector<std::string> states;
     for (int index = 0; index < kReplicas; ++index) {
-      states.push_back(Fingerprint(store->database(), found.store, Nth(index)));
+      states.push_back(Fingerprint((*store)->database(), found->store, Nth(index)));
     }
     return states;
   }

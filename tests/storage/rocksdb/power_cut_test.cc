@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "base/mutex.h"
 #include "base/prng.h"
+#include "tests/storage/outcomes.h"
 #include "tests/storage/rocksdb/power_cut_file_system.h"
 #include "tests/storage/rocksdb/store_harness.h"
 
@@ -44,8 +45,7 @@ TEST(PowerCut, WhatCompletedSurvives) {
   StoreOptions options = MakeOptions(directory);
   options.tuning.env = env.env.get();
   options.tuning.log_memtable_bytes = 64 << 10;
-  FormatResult result;
-  ASSERT_FALSE(Format(directory, MakeRequest(), RocksEngine(options.tuning), &result).has_value());
+  OrDie(Format(directory, MakeRequest(), RocksEngine(options.tuning)));
   const auto store = OpenOrDie(options);
   WriteAndWait(store.get(), BirthSet(kPartition));
   // The memtables are small, so flushes, new WALs and blob files happen during these writes.
@@ -201,9 +201,9 @@ class PowerCutRun {
   void Check(const Crash& crash) {
     SCOPED_TRACE(std::to_string(crash.acknowledged) + " batches were acknowledged before " +
                  std::to_string(crash.depth) + " crashes");
-    std::unique_ptr<RocksStore> store;
-    const auto error = RocksStore::Open(OptionsOf(crash), &store);
-    ASSERT_FALSE(error.has_value()) << *error;
+    const auto opened = RocksStore::Open(OptionsOf(crash));
+    ASSERT_TRUE(opened.has_value()) << opened.error();
+    const std::unique_ptr<RocksStore>& store = *opened;
     const RecoveredReplica* replica = FindReplica(store->recovered(), kPartition);
     if (replica == nullptr && crash.acknowledged == 0) return;
     ASSERT_NE(replica, nullptr);

@@ -17,6 +17,7 @@
 #include "base/crc32c.h"
 #include "base/prng.h"
 #include "storage/rocksdb/torn_tail.h"
+#include "tests/storage/outcomes.h"
 #include "tests/storage/rocksdb/store_harness.h"
 
 namespace quorum::storage {
@@ -142,14 +143,13 @@ class LastWriteTest : public ::testing::TestWithParam<Shape> {
     WriteFile(NewestFile(copy, ".log"), wal);
     const auto verified =
         VerifyDirectory(copy, RocksEngine(), DumpFormat::kText, [](const std::string&) {});
-    std::unique_ptr<RocksStore> store;
-    const auto error = RocksStore::Open(MakeOptions(copy), &store);
-    EXPECT_EQ(verified.has_value() ? verified->reason : "", error.has_value() ? error->reason : "");
+    auto store = RocksStore::Open(MakeOptions(copy));
+    EXPECT_EQ(verified.has_value() ? verified->reason : "none", RefusalOf(store));
     const std::string outcome =
-        error.has_value()
-            ? error->reason
-            : std::to_string(FindReplica(store->recovered(), kPartition)->log_end.value());
-    store.reset();
+        store.has_value()
+            ? std::to_string(FindReplica((*store)->recovered(), kPartition)->log_end.value())
+            : store.error().reason;
+    store = nullptr;
     fs::remove_all(copy);
     return outcome;
   }

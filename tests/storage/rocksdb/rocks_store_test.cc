@@ -15,6 +15,7 @@
 #include "storage/rocksdb/rocks_engine.h"
 #include "tests/sim/disk/memory_image.h"
 #include "tests/storage/rocksdb/store_harness.h"
+#include "tests/storage/outcomes.h"
 
 namespace quorum::storage {
 namespace {
@@ -38,9 +39,8 @@ class RocksStoreTest : public ::testing::Test {
   // Waits until the floor has caught up with the database.
   void AwaitFloor(uint64_t number) {
     EXPECT_TRUE(AwaitTrue([this, number] {
-      std::unique_ptr<AckedFloor> floor;
-      return !AckedFloor::Open(FloorPath(directory_), &floor).has_value() &&
-             floor->number() >= number;
+      const auto floor = AckedFloor::Open(FloorPath(directory_));
+return floor.has_value() && (*floor)->number() >= number;
     }));
   }
 
@@ -52,10 +52,9 @@ TEST(UnnamedDirectoryTest, StoresItsNodeIdWithItsFirstStart) {
   const std::string directory = FreshPath("unnamed");
   FormatRequest request = MakeRequest(/*join=*/true);
   request.node = NodeId(0);
-  FormatResult formatted;
-  ASSERT_FALSE(Format(directory, request, RocksEngine(), &formatted).has_value());
+  const FormatResult formatted = OrDie(Format(directory, request, RocksEngine()));
   StoreOptions options = MakeOptions(directory);
-  options.obtain_node_id = [](NodeIdentity*) { return ConfigError("NO_ANSWER", ""); };
+  options.obtain_node_id = [](const NodeIdentity&) { return ConfigError("NO_ANSWER", ""); };
   const std::string blank = Snapshot(directory);
   EXPECT_EQ(ReasonOfOpen(options), kNodeMismatch) << "the cluster may have given it another id";
   options.expected.node = NodeId(0);
@@ -63,10 +62,7 @@ TEST(UnnamedDirectoryTest, StoresItsNodeIdWithItsFirstStart) {
   EXPECT_EQ(Snapshot(directory), blank);
 
   int asked = 0;
-  options.obtain_node_id = [&asked](NodeIdentity* node) {
-    node->node = NodeId(7 + asked++);
-    return std::optional<FatalError>();
-  };
+  options.obtain_node_id = [&asked](const NodeIdentity&) { return NodeId(7 + asked++); };
   const std::string killed = FreshPath("killed");
   {
     const auto store = OpenOrDie(options);
@@ -152,12 +148,11 @@ TEST_F(RocksStoreTest, AFencedDirectoryNeverStartsAgain) {
   { const auto store = OpenOrDie(options_); }
   ASSERT_FALSE(AckedFloor::Fence(FloorPath(directory_), "it forgot").has_value());
   for (int start = 1; start <= 3; ++start) {
-    std::unique_ptr<RocksStore> store;
-    const auto error = RocksStore::Open(options_, &store);
-    ASSERT_TRUE(error.has_value());
-    EXPECT_EQ(error->reason, kFenced);
-    EXPECT_EQ(error->exit_code, kExitIdentity);
-    EXPECT_EQ(error->message, "it forgot");
+    const auto store = RocksStore::Open(options_);
+ASSERT_FALSE(store.has_value());
+    EXPECT_EQ(store.error().reason, kFenced);
+    EXPECT_EQ(store.error().exit_code, kExitIdentity);
+    EXPECT_EQ(store.error().message, "it forgot");
   }
 }
 
@@ -297,13 +292,13 @@ TEST_F(RocksStoreTest, AnExactSetIsCoveredByTheFloorWhenItCompletes) {
   uint64_t last = 0;
   for (int epoch = 1; epoch < 10; ++epoch) {
     WriteAndWait(store.get(), ElectionSet(kMetadataPartition, epoch, 1));
-    ASSERT_FALSE(AckedFloor::Open(FloorPath(directory_), &floor).has_value());
+    floor = OrDie(AckedFloor::Open(FloorPath(directory_)));
     EXPECT_EQ(floor->number(), last == 0 ? floor->number() : last + 1);
     last = floor->number();
   }
   // Records alone do not raise the floor before it is due.
   WriteAndWait(store.get(), AppendSet(kMetadataPartition, 0, 1, true));
-  ASSERT_FALSE(AckedFloor::Open(FloorPath(directory_), &floor).has_value());
+  floor = OrDie(AckedFloor::Open(FloorPath(directory_)));
   EXPECT_EQ(floor->number(), last);
 }
 
@@ -337,12 +332,11 @@ TEST_F(RocksStoreTest, ARestoredBackupIsRefusedAndUnchanged) {
   fs::remove_all(DatabasePath(directory_));
   fs::copy(DatabasePath(backup), DatabasePath(directory_), fs::copy_options::recursive);
   const std::string before = Snapshot(directory_);
-  std::unique_ptr<RocksStore> store;
   for (int attempt = 0; attempt < 2; ++attempt) {
-    const auto error = RocksStore::Open(options_, &store);
-    ASSERT_TRUE(error.has_value());
-    EXPECT_EQ(error->reason, kBehindAckedFloor);
-    EXPECT_EQ(error->exit_code, kExitDamage);
+    const auto store = RocksStore::Open(options_);
+ASSERT_FALSE(store.has_value());
+    EXPECT_EQ(store.error().reason, kBehindAckedFloor);
+    EXPECT_EQ(store.error().exit_code, kExitDamage);
     EXPECT_EQ(Snapshot(directory_), before);
   }
 }
@@ -373,8 +367,7 @@ TEST_F(RocksStoreTest, AnUnformattedDirectoryIsRefusedAndUnchanged) {
 TEST_F(RocksStoreTest, IsOpenOnceAtATime) {
   const auto store = OpenOrDie(options_);
   EXPECT_EQ(ReasonOfOpen(options_), kLocked);
-  std::unique_ptr<ReadOnlyStore> reading;
-  EXPECT_EQ(ReadOnlyStore::Open(directory_, RocksEngine(), &reading)->reason, kLocked);
+  EXPECT_EQ(RefusalOf(ReadOnlyStore::Open(directory_, RocksEngine())), kLocked);
 }
 
 TEST_F(RocksStoreTest, AFloorOfAnotherDirectoryIsDamage) {
@@ -410,16 +403,14 @@ TEST_F(RocksStoreTest, DumpAndVerifyReadAClosedStoreAndChangeNothing) {
   }
   const std::string before = Snapshot(directory_);
   {
-    std::unique_ptr<ReadOnlyStore> store;
-    ASSERT_FALSE(ReadOnlyStore::Open(directory_, RocksEngine(), &store).has_value());
+    const auto store = OrDie(ReadOnlyStore::Open(directory_, RocksEngine()));
     std::vector<std::string> lines;
     const LineSink sink = [&lines](const std::string& line) { lines.push_back(line); };
     EXPECT_FALSE(DumpNode(store->database(), DumpFormat::kJson, sink).has_value());
     EXPECT_FALSE(DumpLog(store->database(), {kPartition, Offset(0)}, DumpFormat::kText, sink));
     EXPECT_FALSE(VerifyImage(store->database(), DumpFormat::kText, sink).has_value());
     EXPECT_EQ(lines.size(), 1u + 3u + 3u);
-    FoundStore found;
-    ASSERT_FALSE(ReadNodeRecords(store->database(), &found).has_value());
+    const auto found = OrDie(ReadNodeRecords(store->database()));
     EXPECT_FALSE(store->CheckFloor(found).has_value());
   }
   EXPECT_EQ(Snapshot(directory_), before);

@@ -18,6 +18,7 @@
 #include "storage/layout/write_encoder.h"
 #include "storage/rocksdb/rocks_database.h"
 #include "storage/rocksdb/rocks_options.h"
+#include "tests/storage/outcomes.h"
 #include "tests/storage/rocksdb/power_cut_file_system.h"
 #include "tests/storage/rocksdb/store_harness.h"
 
@@ -199,8 +200,7 @@ class TwoWalsTest : public ::testing::Test {
   TwoWalsTest() : path_(FreshPath("two-wals")), killed_(FreshPath("two-wals-killed")) {
     RocksTuning tuning;
     tuning.log_memtable_bytes = 64 << 10;
-    std::unique_ptr<RocksDatabase> database;
-    EXPECT_FALSE(RocksDatabase::Create(path_, tuning, DieOf, &database).has_value());
+    const auto database = OrDie(RocksDatabase::Create(path_, tuning, DieOf));
     EXPECT_TRUE(database->db()->PauseBackgroundWork().ok());
     for (int i = 0; CountWals(path_) < 2; ++i) Write(database.get(), i);
     for (int i = 0; i < 3; ++i) Write(database.get(), 10'000 + i);
@@ -263,9 +263,7 @@ class TwoWalsTest : public ::testing::Test {
   }
 
   std::string ReasonOfOurOpen() const {
-    std::unique_ptr<RocksDatabase> database;
-    const auto error = RocksDatabase::OpenReadOnly(killed_, RocksTuning(), &database);
-    return error.has_value() ? error->reason : "none";
+    return RefusalOf(RocksDatabase::OpenReadOnly(killed_, RocksTuning()));
   }
 
   const std::string path_;
@@ -334,19 +332,16 @@ TEST_F(TwoWalsTest, ARecordOfAnotherTypeIsRefusedBeforeTheDatabaseReadsIt) {
   for (int value = 5; value < 256; ++value) {
     wal[type] = static_cast<char>(value);
     WriteFile(OlderWal(), wal);
-    std::unique_ptr<RocksDatabase> database;
-    const auto error = RocksDatabase::OpenReadOnly(killed_, RocksTuning(), &database);
-    ASSERT_TRUE(error.has_value()) << value;
-    EXPECT_EQ(error->reason, kCorrupt);
-    EXPECT_NE(error->message.find("corrupt record"), std::string::npos) << error->message;
+    const auto database = RocksDatabase::OpenReadOnly(killed_, RocksTuning());
+    ASSERT_EQ(RefusalOf(database), kCorrupt) << value;
+    EXPECT_TRUE(database.error().message.contains("corrupt record")) << database.error();
   }
 }
 
 // With a limit a compaction does not start. It must not fail either, because the handler would end
 // the process.
 TEST(RocksFacts, ALimitedCompactionWaits) {
-  std::unique_ptr<RocksDatabase> database;
-  ASSERT_FALSE(RocksDatabase::Create(FreshPath("limit"), RocksTuning(), DieOf, &database));
+  const auto database = OrDie(RocksDatabase::Create(FreshPath("limit"), RocksTuning(), DieOf));
   rocksdb::DB* db = database->db();
   rocksdb::ColumnFamilyHandle* log = database->handle(ColumnFamily::kLog);
   for (int table = 0; table < 3; ++table) {

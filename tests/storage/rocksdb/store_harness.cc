@@ -19,6 +19,7 @@
 #include "base/mutex.h"
 #include "base/wire.h"
 #include "storage/layout/read_batches.h"
+#include "tests/storage/outcomes.h"
 
 namespace quorum::storage {
 namespace {
@@ -103,10 +104,7 @@ FormatRequest MakeRequest(bool join) {
 }
 
 void FormatOrDie(const std::string& directory) {
-  FormatResult result;
-  const auto error = Format(directory, MakeRequest(), RocksEngine(), &result);
-  CHECK(!error.has_value()) << *error;
-  CHECK(!result.already_formatted);
+  CHECK(!OrDie(Format(directory, MakeRequest(), RocksEngine())).already_formatted);
 }
 
 StoreOptions MakeOptions(const std::string& directory) {
@@ -122,16 +120,11 @@ StoreOptions MakeOptions(const std::string& directory) {
 }
 
 std::string ReasonOfOpen(const StoreOptions& options) {
-  std::unique_ptr<RocksStore> store;
-  const auto error = RocksStore::Open(options, &store);
-  return error.has_value() ? error->reason : "none";
+  return RefusalOf(RocksStore::Open(options));
 }
 
 std::unique_ptr<RocksStore> OpenOrDie(const StoreOptions& options) {
-  std::unique_ptr<RocksStore> store;
-  const auto error = RocksStore::Open(options, &store);
-  CHECK(!error.has_value()) << *error;
-  return store;
+  return OrDie(RocksStore::Open(options));
 }
 
 RecordBatch BatchOfValue(int64_t offset, const std::string& value) {

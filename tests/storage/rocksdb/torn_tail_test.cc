@@ -12,6 +12,7 @@
 
 #include "base/prng.h"
 #include "storage/rocksdb/write_mark.h"
+#include "tests/storage/outcomes.h"
 #include "tests/storage/rocksdb/store_harness.h"
 
 namespace quorum::storage {
@@ -61,9 +62,9 @@ class TornTailTest : public ::testing::Test {
   // The log end in a store with that WAL, or the reason why the store is refused.
   static std::string OpenWith(const std::string& wal) {
     const std::string copy = CopyWith(wal);
-    std::unique_ptr<RocksStore> store;
-    const auto error = RocksStore::Open(MakeOptions(copy), &store);
-    if (error.has_value()) return error->reason;
+    auto opened = RocksStore::Open(MakeOptions(copy));
+    if (!opened.has_value()) return opened.error().reason;
+    std::unique_ptr<RocksStore>& store = *opened;
     EXPECT_NE(Fingerprint(store.get(), kPartition), "damaged");
     const int64_t end = FindReplica(store->recovered(), kPartition)->log_end.value();
     store.reset();
@@ -127,8 +128,7 @@ TEST_F(TornTailTest, AFlippedBitInTheLastRecordIsDamage) {
 // The WAL looks the same, but according to the floor the effects of the write have left the node.
 TEST_F(TornTailTest, ABlankedRecordBelowTheFloorIsNoticed) {
   const std::string copy = CopyWith(Blank(wal_, wal_.size() - 2 * kSector, wal_.size()));
-  std::unique_ptr<AckedFloor> floor;
-  ASSERT_FALSE(AckedFloor::Open(FloorPath(copy), &floor).has_value());
+  const auto floor = OrDie(AckedFloor::Open(FloorPath(copy)));
   ASSERT_FALSE(floor->Raise(floor->number() + 4).has_value());
   EXPECT_EQ(ReasonOfOpen(MakeOptions(copy)), kBehindAckedFloor);
 }
@@ -176,11 +176,10 @@ class HostileValueTest : public ::testing::Test {
       const std::string copy = FreshPath("copy");
       CopyKilled(live_, copy);
       WriteFile(NewestFile(copy, ".log"), wal);
-      std::unique_ptr<RocksStore> store;
-      const auto error = RocksStore::Open(MakeOptions(copy), &store);
-      ASSERT_FALSE(error.has_value()) << at << ": " << *error;
-      EXPECT_EQ(FindReplica(store->recovered(), kPartition)->log_end, Offset(1)) << at;
-      store.reset();
+      auto store = RocksStore::Open(MakeOptions(copy));
+      ASSERT_TRUE(store.has_value()) << at << ": " << store.error();
+      EXPECT_EQ(FindReplica((*store)->recovered(), kPartition)->log_end, Offset(1)) << at;
+      store->reset();
       fs::remove_all(copy);
     }
   }

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/storage/outcomes.h"
 #include "tests/storage/rocksdb/store_harness.h"
 
 namespace quorum::storage {
@@ -18,7 +19,7 @@ class VitalFilesTest : public ::testing::Test {
  protected:
   void SetUp() override {
     FormatOrDie(directory_);
-    ASSERT_FALSE(RocksDatabase::Open(DatabasePath(directory_), RocksTuning(), DieOf, &database_));
+    database_ = OrDie(RocksDatabase::Open(DatabasePath(directory_), RocksTuning(), DieOf));
     files_ = std::make_unique<VitalFiles>(directory_, database_.get(),
                                           IdentityOfPath(FloorPath(directory_)));
   }
