@@ -167,8 +167,6 @@ rocksdb::DBOptions MakeDatabaseOptions(const RocksTuning& tuning, const FatalHan
 std::vector<rocksdb::ColumnFamilyDescriptor> MakeColumnFamilies(const RocksTuning& tuning) {
   rocksdb::BlockBasedTableOptions table_options;
   table_options.block_cache = rocksdb::NewLRUCache(tuning.block_cache_bytes);
-  // The RocksDB 9.10 of release 0.2.0 must read our tables after a rollback.
-  table_options.format_version = 5;
   const std::shared_ptr<rocksdb::TableFactory> table(
       rocksdb::NewBlockBasedTableFactory(table_options));
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
