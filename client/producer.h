@@ -50,11 +50,12 @@
 // A busy producer allocates several objects for each record. Link tcmalloc, which does that faster
 // than glibc's `malloc`.
 //
-// Thread: any. Callbacks run on the client's thread and must not block. They may call Append, which
-// does not wait there, but refuses the append if there is no room. The producer has no thread of
-// its own. Ownership: it may outlive the client, whose end closes it. The destructor flushes: it
-// waits until each append has its outcome, which the callback reports. So declare the objects that
-// callbacks use before the producer. The destructor must not run in a callback.
+// Thread: any. Callbacks run on the client's thread, or inside an Append that refuses at once, and
+// must not block. They may call Append, which does not wait there, but refuses the append if there
+// is no room. The producer has no thread of its own. Ownership: it may outlive the client, whose
+// end closes it. The destructor flushes: it waits until each append has its outcome, which the
+// callback reports. So declare the objects that callbacks use before the producer. The destructor
+// must not run in a callback.
 
 #pragma once
 
@@ -152,13 +153,15 @@ class Producer {
   AppendOutcome AppendAndWait(AppendSpec spec);
 
   // Waits until all appends that began before this call have their outcomes, at most for
-  // `time_max`. Returns false if that time was too short. Does not wait for appends that begin
-  // later. Must not run in a callback.
+  // `time_max`. Returns false if that time was too short. True does not mean that they are
+  // committed: only its own callback learns that an append has failed. Must not run in a callback.
   bool Flush(Duration time_max);
 
   // Refuses later appends, and flushes for at most `time_max`. Then it abandons the appends that
   // are left: those that were not sent are refused, and those on their way become unknown. All have
-  // had their callbacks when it returns. Must not run in a callback.
+  // had their callbacks when it returns, and so have the appends that these callbacks have made. If
+  // a callback keeps retrying, its append is dropped and logged after 100 refusals, without another
+  // callback. Must not run in a callback.
   void Close(Duration time_max);
 
  private:

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <thread>
+#include <utility>
 
 #include "client/admin.h"
 #include "client/producer.h"
@@ -100,6 +101,74 @@ TEST_F(ProducerTest, Close_RefusesLaterAppendsWithoutHarmingItsFlush) {
   producer.Close(Duration::max());
   EXPECT_EQ(letters, std::string(log_.values().size(), 'C') + "R");
   EXPECT_EQ(letters.front(), 'C');
+}
+
+TEST_F(ProducerTest, Close_WaitsForTheRetriesOfCallbacks) {
+  node_.append.Always(
+      [](grpc::ServerContext* context, auto...) { return HangUntilCancelled(context); });
+  std::atomic<int> calls{0};
+  std::function<void(AppendOutcome)> retry;
+  Producer producer(*client_);
+  retry = [&](const AppendOutcome&) {
+    // Gives a Close that does not wait the time to return.
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    if (++calls < 4) producer.Append(SpecOf("v"), retry);
+  };
+  producer.Append(SpecOf("v"), retry);
+  ASSERT_TRUE(node_.append.Await(1));
+  producer.Close(Duration(0));
+  EXPECT_EQ(calls, 4);
+}
+
+TEST_F(ProducerTest, Close_EndsACallbackThatRetriesEveryRefusal) {
+  for (const bool client_ends_first : {false, true}) {
+    int calls = 0;
+    std::function<void(AppendOutcome)> retry;
+    Producer producer(*client_);
+    retry = [&](const AppendOutcome&) {
+      ++calls;
+      producer.Append(SpecOf("v"), retry);
+    };
+    producer.Close(Duration(0));
+    if (client_ends_first) client_.reset();
+    producer.Append(SpecOf("v"), retry);
+    producer.Close(Duration(0));
+    EXPECT_EQ(calls, 100);
+  }
+}
+
+TEST_F(ProducerTest, CallbackThatRetriesAtAFullBuffer_DoesNotRecurse) {
+  node_.append.Always(
+      [](grpc::ServerContext* context, auto...) { return HangUntilCancelled(context); });
+  ProducerOptions options;
+  options.buffer_bytes_max = 1;
+  static thread_local bool in_callback = false;
+  std::atomic<int> calls{0};
+  std::function<void(AppendOutcome)> retry;
+  Producer producer(*client_, options);
+  AppendSpec spec = SpecOf("v");
+  spec.timeout = std::chrono::milliseconds(1);
+  retry = [&](const AppendOutcome& outcome) {
+    EXPECT_EQ(ErrorOf(outcome).code, google::rpc::RESOURCE_EXHAUSTED);
+    EXPECT_FALSE(std::exchange(in_callback, true));
+    if (++calls < 200) producer.Append(spec, retry);
+    in_callback = false;
+  };
+  producer.Append(SpecOf("fills the buffer"), [](const AppendOutcome&) {});
+  producer.Append(spec, retry);
+  while (calls < 200) std::this_thread::yield();
+  producer.Close(Duration(0));
+}
+
+TEST_F(ProducerTest, SharedProducer_TellsAFailureOnlyToItsOwnCallback) {
+  Producer producer(*client_);
+  Outcomes failing;
+  Outcomes other;
+  producer.Append({kOrders, {}}, failing.Next());
+  producer.Append(SpecOf("v"), other.Next());
+  ASSERT_TRUE(producer.Flush(Duration::max()));
+  EXPECT_EQ(other.Letters(), "C");
+  EXPECT_EQ(failing.Letters(), "R");
 }
 
 TEST_F(ProducerTest, CloseWithoutTime_AbandonsEverything) {

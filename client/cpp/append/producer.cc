@@ -18,6 +18,12 @@ namespace {
 
 // The memory that an append takes in addition to its records.
 constexpr size_t kAppendBytes = 512;
+// A callback that retries every refusal would keep Close waiting permanently.
+constexpr int kRefusalsAtCloseMax = 100;
+
+// Positive while this thread runs the callback of an append that has not reached its lane. If the
+// producer is closing, it counts the refusals of that append and of those that it retries.
+thread_local int refusals_in_a_row = 0;
 
 // Message::SpaceUsedLong would take as long as the rest of an append.
 size_t MemoryOf(const AppendSpec& spec, size_t wire_bytes) {
@@ -57,9 +63,13 @@ class ProducerCore : public Closable {
 
   void BeginFlush() override { flushing = true; }
 
-  // The wait ends, because each append has its outcome at its deadline at the latest.
+  // Each round ends, because an append has its outcome at its deadline at the latest. The next
+  // round waits for the appends that the callbacks have made meanwhile. A wait until no append is
+  // open might not end, because other threads may keep appending.
   void AwaitFlush() override {
-    while (!budget->AwaitDecided(kTimeMax, client->clock)) {
+    for (int round = 0; round <= kRefusalsAtCloseMax; ++round) {
+      while (!budget->AwaitDecided(kTimeMax, client->clock)) {
+      }
     }
   }
 
@@ -86,37 +96,21 @@ class ProducerCore : public Closable {
 
 namespace {
 
-void RefuseAsClosed(const ProducerCore& core, const PendingAppend& append) {
-  append.done(Refused{NotSentError("the producer or its client is closed")});
-  core.budget->End(append.ticket);
-}
-
-// See PendingAppend::stops_at_failure.
-void Submit(const std::shared_ptr<ProducerCore>& core, AppendSpec spec, bool stops_at_failure,
-            Producer::Done done) {
-  if (core->bad_option.has_value()) return done(Refused{*core->bad_option});
-  ClientCore& client = *core->client;
-  const auto refuse = [&](google::rpc::Code code, const char* why) {
-    if (stops_at_failure) {
-      // The ticket only marks the place of this append among the others.
-      const int64_t ticket = core->budget->Begin();
-      core->budget->End(ticket);
-      client.loop.Post([core, partition = spec.partition, ticket] {
-        core->LaneOf(partition).NoteFailure(ticket);
-      });
-    }
-    done(Refused{NotSentError(code, why)});
-  };
+// Checks and encodes the append, and takes its memory from the budget. Returns why it cannot.
+std::optional<Error> PrepareAppend(const ProducerCore& core, PendingAppend* append) {
+  if (core.bad_option.has_value()) return core.bad_option;
+  const ClientCore& client = *core.client;
+  AppendSpec& spec = append->spec;
   if (spec.records.empty()) {
-    return refuse(google::rpc::INVALID_ARGUMENT, "an append needs at least one record");
+    return NotSentError(google::rpc::INVALID_ARGUMENT, "an append needs at least one record");
   }
   // gRPC would fail such a message too, but its error would not prove that nothing was sent.
   const size_t wire_bytes = WireBytes(spec);
   if (wire_bytes > kAppendBytesMax) {
-    return refuse(google::rpc::INVALID_ARGUMENT, "the append exceeds the 16 MiB request limit");
+    return NotSentError(google::rpc::INVALID_ARGUMENT,
+                        "the append exceeds the 16 MiB request limit");
   }
-  const Duration timeout = spec.timeout.value_or(core->options.timeout);
-  auto append = std::make_shared<PendingAppend>();
+  const Duration timeout = spec.timeout.value_or(core.options.timeout);
   append->deadline = DeadlineAfter(client.loop.Now(), timeout);
   append->bytes = wire_bytes;
   append->record_count = spec.records.size();
@@ -124,25 +118,54 @@ void Submit(const std::shared_ptr<ProducerCore>& core, AppendSpec spec, bool sto
   append->alone = spec.expected_offset.has_value() || spec.leader_epoch.has_value() ||
                   spec.same_keys || spec.topic_id.has_value();
   const size_t memory = MemoryOf(spec, wire_bytes);
-  const bool taken =
-      core->budget->Take(memory, client.loop.OnLoopThread() ? Duration(0) : timeout, client.clock);
-  if (!taken) {
-    return refuse(google::rpc::RESOURCE_EXHAUSTED,
-                  "the producer's buffer is full (ProducerOptions::buffer_bytes_max)");
+  const bool in_callback = client.loop.OnLoopThread() || refusals_in_a_row > 0;
+  if (!core.budget->Take(memory, in_callback ? Duration(0) : timeout, client.clock)) {
+    return NotSentError(google::rpc::RESOURCE_EXHAUSTED,
+                        "the producer's buffer is full (ProducerOptions::buffer_bytes_max)");
   }
   // On the caller's thread, whose cache and allocator still have the records.
   append->encoded = TakeEncodedRecords(wire_bytes, &spec);
+  append->share.emplace(core.budget, memory);
+  return std::nullopt;
+}
+
+// Refuses an append that has not reached its lane. Inside a callback the refusal is posted, because
+// a callback that retries would otherwise recurse until the stack overflows.
+void RefuseEarly(const std::shared_ptr<ProducerCore>& core, const PendingAppendPointer& append,
+                 Error error) {
+  EventLoop& loop = core->client->loop;
+  const bool closing = core->flushing;
+  if (append->stops_at_failure && !closing) {
+    loop.Post([core, partition = append->spec.partition, ticket = append->ticket] {
+      core->LaneOf(partition).NoteFailure(ticket);
+    });
+  }
+  const auto report = [core, append, error = std::move(error),
+                       refusals = closing ? refusals_in_a_row + 1 : 1] {
+    append->share.reset();
+    const int outer = std::exchange(refusals_in_a_row, refusals);
+    std::exchange(append->done, nullptr)(Refused{error});
+    refusals_in_a_row = outer;
+    core->budget->End(append->ticket);
+  };
+  const bool at_once = !closing && !loop.OnLoopThread() && refusals_in_a_row == 0;
+  if (at_once || !loop.Post(report)) report();
+}
+
+// See PendingAppend::stops_at_failure.
+void Submit(const std::shared_ptr<ProducerCore>& core, AppendSpec spec, bool stops_at_failure,
+            Producer::Done done) {
+  const auto append = std::make_shared<PendingAppend>();
   append->spec = std::move(spec);
-  append->share.emplace(core->budget, memory);
   append->done = std::move(done);
   append->stops_at_failure = stops_at_failure;
+  std::optional<Error> refusal = PrepareAppend(*core, append.get());
   append->ticket = core->budget->Begin();
-  // This refusal runs on the loop too, so that a callback that appends again does not recurse.
-  const bool posted = client.loop.Post([core, append, is_late = core->flushing.load()] {
-    if (is_late) return RefuseAsClosed(*core, *append);
-    core->LaneOf(append->spec.partition).Add(append);
-  });
-  if (!posted) RefuseAsClosed(*core, *append);
+  if (refusal.has_value()) return RefuseEarly(core, append, *std::move(refusal));
+  const auto add = [core, append] { core->LaneOf(append->spec.partition).Add(append); };
+  if (core->flushing || !core->client->loop.Post(add)) {
+    RefuseEarly(core, append, NotSentError("the producer or its client is closed"));
+  }
 }
 
 }  // namespace
@@ -164,7 +187,12 @@ Producer::~Producer() {
 void Producer::Close(Duration time_max) {
   core_->BeginFlush();
   Flush(time_max);
-  core_->client->loop.Post([core = core_] { core->Close(); });
+  Waiter<bool> closed;
+  const bool posted = core_->client->loop.Post([&closed, core = core_] {
+    core->Close();
+    closed.Give(true);
+  });
+  if (posted) closed.Take();
   // The callbacks may use objects that the caller destroys next.
   core_->AwaitFlush();
 }
@@ -192,6 +220,12 @@ void Producer::Drop(const PartitionName& partition) {
 }
 
 void Producer::Append(AppendSpec spec, Done done) {
+  if (refusals_in_a_row >= kRefusalsAtCloseMax && core_->flushing) {
+    LOG(ERROR) << "quorum: dropped an append to " << spec.partition.ToString()
+               << ", because its callback has retried it " << kRefusalsAtCloseMax
+               << " times on a closed producer; let the callback give up";
+    return;
+  }
   const ProducerOptions& options = core_->options;
   Submit(core_, std::move(spec), options.stop_at_failure || !options.name.empty(), std::move(done));
 }

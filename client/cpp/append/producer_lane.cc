@@ -452,8 +452,7 @@ void ProducerLane::Decide(const PendingAppendPointer& append, AppendOutcome outc
     const bool is_expected = append->spec.same_keys && IsConflict(outcome);
     if (options_.stop_at_failure || !is_expected) NoteFailure(append->ticket);
   }
-  const Producer::Done done = std::exchange(append->done, nullptr);
-  done(std::move(outcome));
+  std::exchange(append->done, nullptr)(std::move(outcome));
   // After the callback, because Flush and the producer's destructor wait for it too.
   budget_->End(append->ticket);
 }
