@@ -143,12 +143,14 @@ class KeyWatch {
   KeyWatch& operator=(KeyWatch&&) noexcept;
   ~KeyWatch();
 
-  // Waits for the first state, or for the next change. Returns false after `time_max`, or if the
-  // watch has failed. Once it has had a state, it outlasts any outage.
-  [[nodiscard]] bool Next(Duration time_max = Duration::max());
+  // Waits for the first state, or for the next change. Returns false only if the watch has failed.
+  // Once it has had a state, it outlasts any outage.
+  [[nodiscard]] bool Next();
+  // Like Next, but waits at most for `time_max`. The value is false if that time has passed.
+  Result<bool> Poll(Duration time_max);
 
-  // These change only inside Next. A renewal is no change, so a leased key's version may be old.
-  // `rows` CHECKs that `error` is empty, because the rows of a failed watch stay behind for ever.
+  // These change only inside Next and Poll. A renewal is no change, so a leased key's version may
+  // be old. A failed watch drops its rows, because they would stay behind permanently.
   const std::map<std::string, KeyEntry>& rows() const;
   // The keys that the last step has set or deleted.
   const std::set<std::string>& changed() const;

@@ -314,15 +314,25 @@ TEST_F(KVTest, Watch_HasAnEmptyFirstStateAndEndsAtItsMemoryLimit) {
   }
 }
 
-TEST_F(KVTest, FailedWatch_ShowsNoOldRows) {
-  // The client has threads, so the child process must start afresh.
-  GTEST_FLAG_SET(death_test_style, "threadsafe");
+TEST_F(KVTest, FailedWatch_TellsAPollingLoopAndShowsNoOldRows) {
   ServeWatch({"reset", "a=1", "synced"}, /*breaks=*/true);
   node_.watch.Then(FailWith({google::rpc::NOT_FOUND, "UNKNOWN_TOPIC_OR_PARTITION"}));
   KeyWatch watch = kv_.Watch("");
   ASSERT_EQ(NextStep(watch), "a=1 a");
-  ASSERT_EQ(NextStep(watch), "UNKNOWN_TOPIC_OR_PARTITION");
-  EXPECT_DEATH(watch.rows(), "a failed watch has no rows: UNKNOWN_TOPIC_OR_PARTITION");
+  Result<bool> changed = false;
+  while (changed.ok() && !changed.value()) changed = watch.Poll(std::chrono::milliseconds(1));
+  ASSERT_FALSE(changed.ok());
+  EXPECT_EQ(changed.error().reason_name, "UNKNOWN_TOPIC_OR_PARTITION");
+  EXPECT_TRUE(watch.rows().empty());
+  EXPECT_EQ(NextStep(watch), "UNKNOWN_TOPIC_OR_PARTITION");
+}
+
+TEST_F(KVTest, Poll_ReturnsFalseAtItsTimeLimitAndKeepsTheRows) {
+  ServeWatch({"reset", "a=1", "synced"});
+  KeyWatch watch = kv_.Watch("");
+  ASSERT_TRUE(watch.Poll(Duration::max()).value());
+  EXPECT_FALSE(watch.Poll(std::chrono::milliseconds(1)).value());
+  EXPECT_EQ(watch.rows().size(), 1u);
 }
 
 TEST_F(KVTest, Lock_SettlesAnUnknownOutcomeAndFencesAllItsWrites) {

@@ -485,10 +485,12 @@ std::string ObeyKV(const Run& run, const KV& kv, const std::vector<std::string>&
 
 std::optional<Error> ShowWatch(const Run& run, KeyWatch watch) {
   std::thread([&commands = run.commands] { commands.ReadAll(); }).detach();
-  while (!run.commands.Await(kEnd) && !watch.error().has_value()) {
-    if (watch.Next(kLook)) Print(stdout, "map", PairsOf(watch.rows()));
+  while (!run.commands.Await(kEnd)) {
+    const Result<bool> changed = watch.Poll(kLook);
+    if (!changed.ok()) return changed.error();
+    if (changed.value()) Print(stdout, "map", PairsOf(watch.rows()));
   }
-  return watch.error();
+  return std::nullopt;
 }
 
 std::optional<Error> PlayKV(const Run& run) {

@@ -57,8 +57,17 @@ class KeyMirror {
     if (has_state_ && RetryPolicy::MayRepeat(CallKind::kRead, failure)) {
       stream_.emplace(*calls_, request_, CallOptions{kTimeMax, options_.on_retry});
     } else {
-      error = failure;
+      Fail(failure);
     }
+  }
+
+  void Fail(Error failure) {
+    error = std::move(failure);
+    stream_.reset();
+    rows.clear();
+    changed.clear();
+    puts_.clear();
+    deletes_.clear();
   }
 
   // Returns whether the caller gets a step.
@@ -72,10 +81,9 @@ class KeyMirror {
     for (const v1::KeyEntry& entry : step.message.entries()) Stage(entry);
     if (put_bytes_ <= bytes_max_ && step.current) Apply();
     if (put_bytes_ > bytes_max_ || row_bytes_ > bytes_max_) {
-      error = ClientError(google::rpc::RESOURCE_EXHAUSTED,
-                          absl::StrCat("the watched keys need more than ", bytes_max_,
-                                       " bytes; use a longer prefix, or raise bytes_max"));
-      stream_.reset();
+      Fail(ClientError(google::rpc::RESOURCE_EXHAUSTED,
+                       absl::StrCat("the watched keys need more than ", bytes_max_,
+                                    " bytes; use a longer prefix, or raise bytes_max")));
       return false;
     }
     return step.current && (!std::exchange(has_state_, true) || !changed.empty());
@@ -127,13 +135,15 @@ KeyWatch::KeyWatch(KeyWatch&&) noexcept = default;
 KeyWatch& KeyWatch::operator=(KeyWatch&&) noexcept = default;
 KeyWatch::~KeyWatch() = default;
 
-bool KeyWatch::Next(Duration time_max) { return mirror_->Next(time_max); }
+bool KeyWatch::Next() { return mirror_->Next(Duration::max()); }
 
-const std::map<std::string, KeyEntry>& KeyWatch::rows() const {
-  CHECK(!error().has_value()) << "a failed watch has no rows: " << error()->ToString();
-  return mirror_->rows;
+Result<bool> KeyWatch::Poll(Duration time_max) {
+  const bool has_step = mirror_->Next(time_max);
+  if (error().has_value()) return *error();
+  return has_step;
 }
 
+const std::map<std::string, KeyEntry>& KeyWatch::rows() const { return mirror_->rows; }
 const std::set<std::string>& KeyWatch::changed() const { return mirror_->changed; }
 const std::optional<Error>& KeyWatch::error() const { return mirror_->error; }
 

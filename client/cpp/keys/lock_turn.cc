@@ -183,7 +183,9 @@ std::optional<Result<bool>> LockTurn::AskLeader(std::optional<KeyWatch>* watch) 
     }
     // The leader does not say who holds the lock meanwhile.
     if (!watch->has_value() && HasListener()) *watch = kv_.Watch(key_, {/*one_key=*/true});
-    if (watch->has_value() && (*watch)->Next(Duration(0)) && !(*watch)->rows().empty()) {
+    if (!watch->has_value()) continue;
+    const Result<bool> changed = (*watch)->Poll(Duration(0));
+    if (changed.ok() && changed.value() && !(*watch)->rows().empty()) {
       NoteHolder((*watch)->rows().begin()->second.value);
     }
   }
@@ -194,12 +196,14 @@ std::optional<Result<bool>> LockTurn::AskLeader(std::optional<KeyWatch>* watch) 
 bool LockTurn::AwaitAbsence(MonoTime until) {
   KeyWatch watch = kv_.Watch(key_, {/*one_key=*/true});
   while (MayWait(until)) {
-    if (watch.error().has_value()) {
+    const Result<bool> changed =
+        watch.Poll(std::clamp(until - clock_.Now(), Duration(0), kCancelLook));
+    if (!changed.ok()) {
       // The next attempt tells whether the error matters.
       PauseUntil(std::min(clock_.Now() + kLockBackoffMax, until));
       return true;
     }
-    if (!watch.Next(std::clamp(until - clock_.Now(), Duration(0), kCancelLook))) continue;
+    if (!changed.value()) continue;
     if (watch.rows().empty()) {
       PauseUntil(std::min(clock_.Now() + prng_.Between(Duration(0), kLockJitter), hurry_at_));
       return true;
