@@ -6,10 +6,10 @@
 
 #pragma once
 
+#include <compare>
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <tuple>
 
 namespace quorum::client {
 
@@ -24,12 +24,7 @@ struct PartitionName {
   // number.
   static std::optional<PartitionName> Parse(const std::string& text);
 
-  friend bool operator==(const PartitionName& a, const PartitionName& b) {
-    return a.index == b.index && a.topic == b.topic;
-  }
-  friend bool operator<(const PartitionName& a, const PartitionName& b) {
-    return std::tie(a.topic, a.index) < std::tie(b.topic, b.index);
-  }
+  friend auto operator<=>(const PartitionName&, const PartitionName&) = default;
 };
 
 }  // namespace quorum::client
