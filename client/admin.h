@@ -5,7 +5,7 @@
 //   Admin admin(client);
 //   Result<Topic> topic = admin.CreateTopic({"orders", /*partitions=*/3, /*replicas=*/3});
 //   if (!topic.ok()) return topic.error();
-//   for (const auto& entry : admin.DescribeTopicQuorums("orders").value().partitions()) ...
+//   Result<TopicQuorums> quorums = admin.DescribeTopicQuorums("orders");
 //   Result<Leadership> moved = admin.ElectLeader({"orders", 0}, NodeId(2));
 //
 // Each call blocks until it has its answer, at most for CallOptions::timeout. The client repeats

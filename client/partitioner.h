@@ -2,9 +2,10 @@
 // does. So programs in any language can agree on a key's partition. In librdkafka, the same
 // partitioner has the name murmur2_random.
 //
-//   const Topic topic = admin.DescribeTopic("orders").value();
-//   const PartitionName partition{"orders", PartitionOfKey("k1", topic.partition_count())};
-//   producer.Append({partition, {RecordOf("k1", "v1")}}, done);
+//   const Result<Topic> topic = admin.DescribeTopic("orders");
+//   if (!topic.ok()) return topic.error();
+//   const uint32_t index = PartitionOfKey("k1", topic.value().partition_count());
+//   producer.Append({{"orders", index}, {RecordOf("k1", "v1")}}, done);
 //
 // Thread: pure functions.
 

@@ -2,7 +2,9 @@
 // `cleanup.policy=snapshot`. Readers get these bytes as TailSnapshotPiece.
 //
 //   UploadSpec spec{{"orders", 0}, applied_up_to, SourceOf(bytes)};
-//   spec.producer = producer.Init({"orders", 0}).value();
+//   const Result<ProducerIdentity> identity = producer.Init({"orders", 0});
+//   if (!identity.ok()) return identity.error();
+//   spec.producer = identity.value();
 //   Result<Digest> uploaded = UploadSnapshot(client, spec);
 //
 // The upload holds 1 MiB in memory at a time. It continues where the leader says, so it survives

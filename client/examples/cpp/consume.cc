@@ -1,7 +1,7 @@
 // A member of the consumer group `billing`, which prints each record of the topic `orders`. It
 // resumes where the group has stopped, and SIGTERM ends it without a repeated record.
 //
-//   quorumctl topic create billing --config=cleanup.policy=compact --config=lead.grace.ms=300
+//   quorumctl topic create billing --config=cleanup.policy=compact
 //   consume 127.0.0.1:7101,127.0.0.1:7102
 
 #include "client/consume.h"
