@@ -85,7 +85,7 @@ bool IsConflict(const Error& error);
 bool IsLockLost(const Error& error);
 
 struct KVOptions {
-  // For each call, each page of List, and the first step of a watch.
+  // For each call, each key of GetMany, each page of List, and the first step of a watch.
   CallOptions call = {};
   // Required only if the topic has several partitions and no `key.partitioner`.
   std::optional<uint32_t> partition = {};
@@ -210,6 +210,10 @@ class KV {
 
   // Empty if the key has no value.
   Result<std::optional<KeyEntry>> Get(const std::string& key, GetOptions options = {}) const;
+  // A Get for each key, with the results in the order of the keys. It takes any number of keys, and
+  // fails if any Get fails. The results are not one snapshot.
+  Result<std::vector<std::optional<KeyEntry>>> GetMany(const std::vector<std::string>& keys,
+                                                       GetOptions options = {}) const;
   // All pages, ordered by partition and then by key. They are not one snapshot.
   Result<std::vector<KeyEntry>> List(const std::string& prefix, ListOptions options = {}) const;
 

@@ -314,6 +314,23 @@ TEST_F(KVTest, Watch_HasAnEmptyFirstStateAndEndsAtItsMemoryLimit) {
   }
 }
 
+TEST_F(KVTest, GetMany_KeepsTheOrderOfAnyNumberOfKeysAndFailsWithAnyOfThem) {
+  node_.get_key.Always([](auto*, const v1::GetKeyRequest& request, v1::GetKeyResponse* response) {
+    const std::string& key = request.binary_key();
+    if (key == "forbidden") return ToStatus({google::rpc::PERMISSION_DENIED, "ACCESS_DENIED"});
+    if (key != "absent") response->mutable_entry()->set_value("of " + key);
+    return grpc::Status::OK;
+  });
+  EXPECT_TRUE(kv_.GetMany({}).value().empty());
+  std::vector<std::string> keys = {"absent", "0"};
+  for (int i = 0; i < 300; ++i) keys.push_back(std::to_string(i));
+  const auto entries = kv_.GetMany(keys).value();
+  ASSERT_EQ(entries.size(), keys.size());
+  EXPECT_FALSE(entries[0].has_value());
+  for (size_t i = 1; i < keys.size(); ++i) ASSERT_EQ(entries[i].value().value, "of " + keys[i]);
+  EXPECT_EQ(kv_.GetMany({"a", "forbidden", "b"}).error().reason_name, "ACCESS_DENIED");
+}
+
 TEST_F(KVTest, FailedWatch_TellsAPollingLoopAndShowsNoOldRows) {
   ServeWatch({"reset", "a=1", "synced"}, /*breaks=*/true);
   node_.watch.Then(FailWith({google::rpc::NOT_FOUND, "UNKNOWN_TOPIC_OR_PARTITION"}));

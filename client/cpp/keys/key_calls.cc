@@ -4,7 +4,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <span>
 
+#include "base/check.h"
 #include "client/append_spec.h"
 #include "client/cpp/calls/calls.h"
 #include "client/cpp/calls/commit_slots.h"
@@ -15,11 +17,14 @@
 namespace quorum::client {
 namespace {
 
+constexpr char kGetKeyMethod[] = "/quorum.v1.KeyService/Get";
 constexpr char kTxnMethod[] = "/quorum.v1.KeyService/Txn";
 // A write gets a new stamp if its topic was replaced, or if somebody else has used its id.
 constexpr int kStampsMax = 3;
 // A node without producer ids waits so long for the controller, which a write does not need.
 constexpr Duration kIdWaitMax = std::chrono::seconds(1);
+// GetMany starts so many Gets together, and the next ones when all of these have ended.
+constexpr size_t kGetsAtOnceMax = 256;
 
 template <typename Request, typename Response>
 typename UnaryCall<Request, Response>::Steps StepsOfMethod(
@@ -36,9 +41,50 @@ typename UnaryCall<Request, Response>::Steps StepsOfMethod(
 
 template <typename Response, typename Request>
 Result<Response> CallKeyMethod(const std::shared_ptr<ClientCore>& core, const char* method,
-                               const CallSettings& settings, Request request) {
-  return Call<Request, Response>(core, settings, std::move(request),
+                               CallSettings settings, Request request) {
+  return Call<Request, Response>(core, std::move(settings), std::move(request),
                                  StepsOfMethod<Request, Response>(method, &SetTimeout<Request>));
+}
+
+CallSettings SettingsOfGet(const v1::GetKeyRequest& request, const CallOptions& options) {
+  CallSettings settings{CallKind::kRead, std::nullopt, options};
+  settings.may_transfer = true;
+  if (request.stale_ok()) return settings;
+  settings.key = CalledKey{request.topic(), std::nullopt,
+                           request.has_key() ? request.key() : request.binary_key()};
+  if (request.has_partition()) settings.key->partition = request.partition();
+  return settings;
+}
+
+// Runs the Gets concurrently, and moves from `requests`. Returns the first failure.
+std::optional<Error> GetTogether(ClientCore& core, std::span<v1::GetKeyRequest> requests,
+                                 const CallOptions& options,
+                                 std::span<v1::GetKeyResponse> responses) {
+  using GetCall = UnaryCall<v1::GetKeyRequest, v1::GetKeyResponse>;
+  CHECK(!core.loop.OnLoopThread()) << "a callback may not block";
+  // These two belong to the loop's thread.
+  size_t open = requests.size();
+  std::optional<Error> failure;
+  Waiter<std::optional<Error>> ended;
+  const auto start = [&](size_t index) {
+    auto steps = StepsOfMethod<v1::GetKeyRequest, v1::GetKeyResponse>(
+        kGetKeyMethod, &SetTimeout<v1::GetKeyRequest>);
+    steps.done = [&, index](Result<v1::GetKeyResponse> result) {
+      if (result.ok()) responses[index] = std::move(result.value());
+      if (!result.ok() && !failure.has_value()) failure = result.error();
+      if (--open == 0) ended.Give(std::move(failure));
+    };
+    CallSettings settings = SettingsOfGet(requests[index], options);
+    std::make_shared<GetCall>(core, std::move(settings), std::move(requests[index]),
+                              std::move(steps))
+        ->Start();
+  };
+  // The task takes copies, because this function may return while the last Get is being started.
+  const bool posted = core.loop.Post([start, count = requests.size()] {
+    for (size_t index = 0; index < count; ++index) start(index);
+  });
+  CHECK(posted) << "a call on a client that was destroyed";
+  return ended.Take();
 }
 
 // The error of a read that has kept a write from being sent.
@@ -169,12 +215,23 @@ struct KeyCalls::TimeLimit {
 
 Result<v1::GetKeyResponse> KeyCalls::Get(v1::GetKeyRequest request,
                                          const CallOptions& options) const {
-  CallSettings settings{CallKind::kRead, std::nullopt, options};
-  settings.may_transfer = true;
-  const std::string& key = request.has_key() ? request.key() : request.binary_key();
-  if (!request.stale_ok()) settings.key = CalledKey{topic_, partition_, key};
-  return CallKeyMethod<v1::GetKeyResponse>(core_, "/quorum.v1.KeyService/Get", settings,
-                                           Addressed(std::move(request)));
+  request = Addressed(std::move(request));
+  CallSettings settings = SettingsOfGet(request, options);
+  return CallKeyMethod<v1::GetKeyResponse>(core_, kGetKeyMethod, std::move(settings),
+                                           std::move(request));
+}
+
+Result<std::vector<v1::GetKeyResponse>> KeyCalls::GetMany(std::vector<v1::GetKeyRequest> requests,
+                                                          const CallOptions& options) const {
+  for (v1::GetKeyRequest& request : requests) request = Addressed(std::move(request));
+  std::vector<v1::GetKeyResponse> responses(requests.size());
+  for (size_t first = 0; first < requests.size(); first += kGetsAtOnceMax) {
+    const size_t count = std::min(kGetsAtOnceMax, requests.size() - first);
+    std::optional<Error> failure = GetTogether(*core_, std::span(requests).subspan(first, count),
+                                               options, std::span(responses).subspan(first, count));
+    if (failure.has_value()) return *std::move(failure);
+  }
+  return responses;
 }
 
 template <typename Request, typename Response>

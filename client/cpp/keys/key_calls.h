@@ -15,6 +15,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "base/mutex.h"
@@ -49,6 +50,10 @@ class KeyCalls {
       : core_(std::move(core)), topic_(std::move(topic)), partition_(partition) {}
 
   Result<v1::GetKeyResponse> Get(v1::GetKeyRequest request, const CallOptions& options) const;
+  // A Get for each request, many at a time. The responses are in the order of the requests, and the
+  // timeout is that of one Get.
+  Result<std::vector<v1::GetKeyResponse>> GetMany(std::vector<v1::GetKeyRequest> requests,
+                                                  const CallOptions& options) const;
 
   // Passes each page to `take`, until that returns false. The timeout is that of one page.
   std::optional<Error> List(v1::ListRequest request, const CallOptions& options,

@@ -20,6 +20,18 @@ Result<KeyEntry> OnlyKeyEntry(const Result<std::vector<KeyEntry>>& result) {
   return result.value().front();
 }
 
+v1::GetKeyRequest EncodeGet(const std::string& key, GetOptions options) {
+  v1::GetKeyRequest request;
+  request.set_binary_key(key);
+  request.set_stale_ok(options.stale_ok);
+  return request;
+}
+
+std::optional<KeyEntry> DecodeGetResult(const v1::GetKeyResponse& response) {
+  if (!response.has_entry()) return std::nullopt;
+  return DecodeKeyEntry(response.entry());
+}
+
 bool OnlyRenewsLeases(const KeyTxn& txn) {
   return txn.conditions.empty() && txn.deletes.empty() &&
          std::all_of(txn.puts.begin(), txn.puts.end(),
@@ -50,14 +62,20 @@ KV::KV(const QuorumClient& client, std::string topic, KVOptions options)
       options_(std::move(options)) {}
 
 Result<std::optional<KeyEntry>> KV::Get(const std::string& key, GetOptions options) const {
-  v1::GetKeyRequest request;
-  request.set_binary_key(key);
-  request.set_stale_ok(options.stale_ok);
-  const Result<v1::GetKeyResponse> result = calls_->Get(std::move(request), options_.call);
+  const Result<v1::GetKeyResponse> result = calls_->Get(EncodeGet(key, options), options_.call);
   if (!result.ok()) return result.error();
-  std::optional<KeyEntry> entry;
-  if (result.value().has_entry()) entry = DecodeKeyEntry(result.value().entry());
-  return entry;
+  return DecodeGetResult(result.value());
+}
+
+Result<std::vector<std::optional<KeyEntry>>> KV::GetMany(const std::vector<std::string>& keys,
+                                                         GetOptions options) const {
+  std::vector<v1::GetKeyRequest> requests;
+  for (const std::string& key : keys) requests.push_back(EncodeGet(key, options));
+  const auto result = calls_->GetMany(std::move(requests), options_.call);
+  if (!result.ok()) return result.error();
+  std::vector<std::optional<KeyEntry>> entries;
+  for (const v1::GetKeyResponse& one : result.value()) entries.push_back(DecodeGetResult(one));
+  return entries;
 }
 
 Result<std::vector<KeyEntry>> KV::List(const std::string& prefix, ListOptions options) const {
