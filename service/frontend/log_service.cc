@@ -28,7 +28,7 @@
 #include "service/rpc/entry_countdown.h"
 #include "service/rpc/messages.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using BatchRequest = v1::AppendBatchRequest;
@@ -242,4 +242,4 @@ LogService::LogService(ClientParts& parts, size_t shards)
 
 LogService::~LogService() { tables_->Stop(); }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

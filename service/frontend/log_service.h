@@ -15,7 +15,7 @@
 #include "service/frontend/routing/client_service.h"
 #include "service/frontend/write/restore_checks.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class KeyTables;
 
@@ -33,4 +33,4 @@ class LogService : public ClientService {
   const std::shared_ptr<KeyTables> tables_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -8,7 +8,7 @@
 
 #include "base/plant.h"
 
-namespace quorum::transport {
+namespace quorum {
 namespace {
 
 // Both addresses belong to one data directory.
@@ -218,4 +218,4 @@ std::vector<KnownAddress> AddressBook::ListOthers() const {
   return all;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -35,7 +35,7 @@
 #include "base/ids.h"
 #include "base/mutex.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 class AddressBook {
  public:
@@ -122,4 +122,4 @@ class AddressBook {
   bool missed_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

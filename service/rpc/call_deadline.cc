@@ -6,7 +6,7 @@
 #include <chrono>
 #include <cstdint>
 
-namespace quorum::transport {
+namespace quorum {
 namespace {
 
 constexpr int64_t kNanosPerSecond = 1'000'000'000;
@@ -41,4 +41,4 @@ Duration TimeLeft(const ServerCall& context) {
   return std::max(whole - kept, Duration::zero());
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

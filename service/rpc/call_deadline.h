@@ -15,7 +15,7 @@
 #include "base/time.h"
 #include "service/rpc/server_call.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 // A forwarded call has this much more time than the other node takes, so that its answer arrives
 // before this node's time-out.
@@ -32,4 +32,4 @@ void EncodeTime(int64_t time_ms, google::protobuf::Timestamp* message);
 // time-out.
 Duration TimeLeft(const ServerCall& context);
 
-}  // namespace quorum::transport
+}  // namespace quorum

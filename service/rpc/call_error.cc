@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "service/rpc/call_deadline.h"
 
-namespace quorum::transport {
+namespace quorum {
 namespace {
 
 grpc::StatusCode CodeOf(v1::ErrorReason reason) {
@@ -273,4 +273,4 @@ std::optional<int64_t> MetadataNumber(const google::rpc::Status& status, absl::s
   return number;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -26,7 +26,7 @@
 #include "quorum/v1/error.pb.h"
 #include "service/rpc/founding.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 // The domain of every ErrorInfo of ours.
 inline constexpr char kErrorDomain[] = "quorum.v1";
@@ -123,4 +123,4 @@ std::optional<std::string> MetadataText(const google::rpc::Status& status, const
 // The same for a value that must be a number.
 std::optional<int64_t> MetadataNumber(const google::rpc::Status& status, absl::string_view key);
 
-}  // namespace quorum::transport
+}  // namespace quorum

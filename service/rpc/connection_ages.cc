@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_replace.h"
 
-namespace quorum::transport {
+namespace quorum {
 namespace {
 
 // Some versions of gRPC show an IPv4 client of an IPv6 socket as [::ffff:10.0.0.1], and others not.
@@ -36,4 +36,4 @@ MonoTime ConnectionAges::EndOfStream(const std::string& address) const {
          std::clamp<Duration>(age_, std::chrono::seconds(2), kConnectionGrace / 6 * 5);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -22,7 +22,7 @@
 #include "base/mutex.h"
 #include "base/time.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 inline constexpr Duration kConnectionGrace = std::chrono::seconds(60);
 
@@ -47,4 +47,4 @@ class ConnectionAges {
   std::deque<std::pair<std::string, MonoTime>> noted_ ABSL_GUARDED_BY(mutex_);
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -7,11 +7,11 @@
 #include "quorum/v1/common.pb.h"
 #include "service/controller/api/catalog_api.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 inline void EncodeEndpoint(const controller::NodeEndpoint& endpoint, v1::Endpoint* message) {
   message->set_listener(endpoint.listener);
   message->set_address(endpoint.address);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

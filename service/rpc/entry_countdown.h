@@ -13,7 +13,7 @@
 #include <functional>
 #include <utility>
 
-namespace quorum::transport {
+namespace quorum {
 
 class EntryCountdown {
  public:
@@ -30,4 +30,4 @@ class EntryCountdown {
   std::atomic<size_t> open_{1};
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -5,7 +5,7 @@
 
 #include <optional>
 
-namespace quorum::transport {
+namespace quorum {
 
 template <typename Table, typename Own>
 auto ToWire(const Table& table, Own value) -> std::optional<decltype(table[0].second)> {
@@ -23,4 +23,4 @@ auto FromWire(const Table& table, Wire value) -> std::optional<decltype(table[0]
   return std::nullopt;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 
-namespace quorum::transport {
+namespace quorum {
 namespace {
 
 // True for the first refusal, the second, the fourth and so on, so that the log is not flooded.
@@ -115,4 +115,4 @@ std::string Founding::Fault() const {
                       refused_by_);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -34,7 +34,7 @@
 #include "base/ids.h"
 #include "base/mutex.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 // Returns the hash of a set of founding voters. It is never 0, and the same in every version.
 uint64_t FoundingIdOf(const VoterSet& voters);
@@ -111,4 +111,4 @@ inline std::string FoundingTextOf(const Founding* founding) {
   return founding == nullptr || founding->id() == 0 ? "" : std::to_string(founding->id());
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

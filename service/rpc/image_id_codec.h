@@ -13,7 +13,7 @@
 #include "base/log_point.h"
 #include "quorum/v1/record.pb.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 // The kinds have the same order in both forms, and the wire keeps 0 for "unspecified".
 static_assert(static_cast<int>(ImageKind::kEmpty) + 1 == v1::IMAGE_KIND_EMPTY);
@@ -40,4 +40,4 @@ inline std::optional<ImageId> DecodeStoredImage(const v1::ImageId& message) {
   return image;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

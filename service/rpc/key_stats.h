@@ -12,7 +12,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 // A limit at which calls of a topic fail on this node, and how much of it is in use.
 struct KeyLimit {
@@ -84,4 +84,4 @@ struct KeyStats {
   std::vector<TopicKeyStats> topics;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -7,7 +7,7 @@
 
 #include <cstdint>
 
-namespace quorum::transport {
+namespace quorum {
 
 struct LeadStats {
   // The open streams of group members and of clients that watch a group, including those that this
@@ -23,4 +23,4 @@ struct LeadStats {
   uint64_t grants = 0;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -17,7 +17,7 @@
 #include "base/mutex.h"
 #include "service/shard/api/client_calls.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 class LeaderHints {
  public:
@@ -72,4 +72,4 @@ class LeaderHints {
   std::map<PartitionId, Entry> hints_ ABSL_GUARDED_BY(mutex_);
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

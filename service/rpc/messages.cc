@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 grpc::ByteBuffer Serialized(const google::protobuf::MessageLite& message) {
   grpc_slice bytes = grpc_slice_malloc(message.ByteSizeLong());
@@ -20,4 +20,4 @@ grpc::Slice Flattened(const grpc::ByteBuffer& buffer) {
   return flat;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -10,7 +10,7 @@
 
 #include <type_traits>
 
-namespace quorum::transport {
+namespace quorum {
 
 // Returns the bytes of `message`.
 grpc::ByteBuffer Serialized(const google::protobuf::MessageLite& message);
@@ -26,4 +26,4 @@ inline grpc_byte_buffer*& CoreOf(grpc::ByteBuffer& buffer) {
   return *reinterpret_cast<grpc_byte_buffer**>(&buffer);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -22,7 +22,7 @@
 #include "base/time.h"
 #include "service/rpc/messages.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 // Each use has its own connection, so that an election never waits behind megabytes of records.
 enum class ChannelUse {
@@ -150,4 +150,4 @@ void CallUnary(PeerChannel& channel, absl::string_view principal, const Request&
                Parsing(std::move(done), trailers));
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

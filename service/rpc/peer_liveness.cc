@@ -5,7 +5,7 @@
 
 #include "service/rpc/wire_limits.h"
 
-namespace quorum::transport {
+namespace quorum {
 namespace {
 
 // After this time a keepalive ping has closed the connection to a node that is still silent.
@@ -48,4 +48,4 @@ bool PeerLiveness::IsSuspected(NodeId node) const {
   return suspicions_.count(node) > 0;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

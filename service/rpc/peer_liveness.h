@@ -23,7 +23,7 @@
 #include "base/time.h"
 #include "service/rpc/address_book.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 class PeerLiveness {
  public:
@@ -62,4 +62,4 @@ class PeerLiveness {
   std::atomic<MonoTime> disk_stalled_until_{MonoTime::min()};
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

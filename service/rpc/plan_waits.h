@@ -7,7 +7,7 @@
 
 #include "service/raft/voter_plan.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 inline constexpr std::array<std::pair<raft::PlanWait::Kind, const char*>, 9> kPlanWaits = {{
     {raft::PlanWait::Kind::kLeaderIsNew, "leader_is_new"},
@@ -21,4 +21,4 @@ inline constexpr std::array<std::pair<raft::PlanWait::Kind, const char*>, 9> kPl
     {raft::PlanWait::Kind::kStuck, "stuck"},
 }};
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -10,7 +10,7 @@
 #include "base/ids.h"
 #include "service/rpc/founding.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 // A sender may leave out what it does not know about the receiver. These fields are then filled
 // from here.
@@ -22,4 +22,4 @@ struct Receiver {
   Founding* founding = nullptr;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

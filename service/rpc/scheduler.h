@@ -12,7 +12,7 @@
 
 #include "base/time.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 // A few threads for work whose length depends on a request, such as splitting record batches or
 // encoding large responses. A shard (one of the node's event-loop threads, which run the Raft
@@ -64,4 +64,4 @@ std::shared_ptr<Value> Share(Value value) {
   return std::make_shared<Value>(std::move(value));
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -11,7 +11,7 @@
 #include "base/time.h"
 #include "base/tls/peer_names.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 // The steps of a rolling migration from plaintext to TLS only, in their order.
 enum class TlsMode {
@@ -66,4 +66,4 @@ struct SecurityConfig {
   uint32_t handshakes_per_second = 200;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -27,7 +27,7 @@
 #include "base/time.h"
 #include "base/tls/names.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 class Caller;
 class CallHost;
@@ -134,4 +134,4 @@ class Reactor {
   ServerCall& call_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -13,7 +13,7 @@
 #include "service/raft/soundness.h"
 #include "service/rpc/enum_table.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 inline constexpr std::array<std::pair<raft::Soundness, v1::Soundness>, 10> kSoundnessOnTheWire = {{
     {raft::Soundness::kSound, v1::SOUNDNESS_SOUND},
@@ -37,4 +37,4 @@ inline std::optional<raft::Soundness> DecodeSoundness(v1::Soundness soundness) {
   return FromWire(kSoundnessOnTheWire, soundness);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -4,7 +4,7 @@
 
 #include <cstddef>
 
-namespace quorum::transport {
+namespace quorum {
 
 // The largest message between nodes. It has room for the records of a Fetch answer
 // (ShardConfig::fetch_bytes_max), for one batch that exceeds them, and for the other fields.
@@ -32,4 +32,4 @@ inline constexpr int kServerPingIntervalMinMs = 4'000;
 // A server closes a connection on which a ping or other data has no answer for so long.
 inline constexpr int kServerKeepaliveTimeoutMs = 10'000;
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 
-namespace quorum::transport {
+namespace quorum {
 namespace {
 
 // Smaller batches are copied. A reference needs its own slice, its own reference count, and its own
@@ -67,4 +67,4 @@ void WireRope::CloseGathered() {
   gathered_.clear();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

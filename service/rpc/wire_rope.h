@@ -18,7 +18,7 @@
 #include "base/log/record_batch.h"
 #include "base/wire.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 // Returns the size of a length-delimited field of `content` bytes. Its number must be below 16.
 size_t DelimitedSize(size_t content);
@@ -50,4 +50,4 @@ class WireRope {
   std::vector<grpc::Slice> slices_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -44,7 +44,6 @@ namespace {
 
 namespace pb = google::protobuf;
 using Partition = v1::AppendBatchRequest::Partition;
-using transport::CallError;
 
 constexpr size_t kMemoryMax = size_t{1} << 30;
 // We and protobuf may give up at different depths above this one.
@@ -66,12 +65,12 @@ std::unique_ptr<pb::Message> ByProtobuf(const pb::Message& prototype, absl::stri
 
 // Whether one of our limits excuses the refusal of a valid message.
 bool IsBeyondLimits(const CallError& error, const pb::Message& prototype, absl::string_view input) {
-  if (error.ToRpc().message() != transport::Unparsable().ToRpc().message()) return true;
+  if (error.ToRpc().message() != Unparsable().ToRpc().message()) return true;
   return !ParseWithin(kComparedDepthMax, input,
                       std::unique_ptr<pb::Message>(prototype.New()).get());
 }
 
-Rewritten CheckRequest(const transport::RequestParser& parser, const pb::Message& prototype,
+Rewritten CheckRequest(const RequestParser& parser, const pb::Message& prototype,
                        absl::string_view input) {
   const std::unique_ptr<pb::Message> ours(prototype.New());
   size_t estimate = 0;
@@ -138,7 +137,7 @@ struct Batch {
 
 template <typename Topic, typename Entry>
 std::optional<CallError> ReadBatch(const Topic& topic, const Entry& entry,
-                                   const transport::WireRecords& wire,
+                                   const frontend::WireRecords& wire,
                                    std::vector<Batch>* batches) {
   std::vector<RecordFields> records;
   const auto keep = [&records](const RecordFields& record) {
@@ -152,10 +151,10 @@ std::optional<CallError> ReadBatch(const Topic& topic, const Entry& entry,
   batches->back().records = records;
   if (!entry.has_partition()) return std::nullopt;
   v1::AppendBatchRequest::Topic sent;
-  AddTo(transport::EntryOf(topic, entry, wire), &sent);
+  AddTo(frontend::EntryOf(topic, entry, wire), &sent);
   v1::AppendBatchRequest::Topic received;
   CHECK(received.ParseFromString(sent.SerializeAsString())) << "a forwarded append is malformed";
-  CHECK(transport::TopicIdIn(received) == transport::TopicIdIn(topic));
+  CHECK(frontend::TopicIdIn(received) == frontend::TopicIdIn(topic));
   CHECK_EQ(ConditionsOf(received.partitions().at(0)), batch.conditions);
   CHECK(RecordsByProtobuf(received.partitions(0)) == records)
       << "a forwarded append has other records";
@@ -174,10 +173,10 @@ void ForEachBatch(const pb::Message& request, Visit visit) {
   }
 }
 
-Rewritten CheckAppend(const transport::RequestParser& parser, const pb::Message& prototype,
+Rewritten CheckAppend(const RequestParser& parser, const pb::Message& prototype,
                       absl::string_view input) {
   const std::unique_ptr<pb::Message> ours(prototype.New());
-  std::vector<transport::WireRecords> wire;
+  std::vector<frontend::WireRecords> wire;
   size_t estimate = 0;
   std::optional<CallError> error =
       ParseAppend({parser, nullptr}, input, ours.get(), &wire, &estimate);
@@ -233,8 +232,8 @@ constexpr size_t kPlainBytesMax = 2'000;
 Rewritten CheckCompressed(absl::string_view input) {
   const grpc::Slice slice(input.data(), input.size());
   grpc::ByteBuffer buffer(&slice, 1);
-  transport::CoreOf(buffer)->data.raw.compression = GRPC_COMPRESS_GZIP;
-  transport::FlatMessage flat;
+  CoreOf(buffer)->data.raw.compression = GRPC_COMPRESS_GZIP;
+  FlatMessage flat;
   const bool accepted = !flat.Take(&buffer, kPlainBytesMax).has_value();
   std::string plain(kPlainBytesMax + 1, '\0');
   z_stream stream{};
@@ -267,11 +266,11 @@ Rewritten CheckPlain(absl::string_view input) {
 template <typename Token, typename Filter>
 Parser TokenParser(const char* name, const Token& seed,
                    std::optional<Token> (*parse)(absl::string_view, const Filter&)) {
-  const Filter filter{transport::KeyFilter{"web/"}};
+  const Filter filter{frontend::KeyFilter{"web/"}};
   const auto check = [parse, filter](absl::string_view input) -> Rewritten {
     const std::optional<Token> token = parse(input, filter);
     if (!token.has_value()) return std::nullopt;
-    CHECK(!parse(input, Filter{transport::KeyFilter{"other/"}}).has_value())
+    CHECK(!parse(input, Filter{frontend::KeyFilter{"other/"}}).has_value())
         << "a token fits another prefix";
     return FormatToken(*token, filter);
   };
@@ -281,20 +280,20 @@ Parser TokenParser(const char* name, const Token& seed,
 // The input is a place in a snapshot, as in a resume token behind its checksum. A tenant who has
 // the sealed token of one place must get no other with its seal.
 Parser SealParser() {
-  const transport::ImagePlace granted{
+  const frontend::ImagePlace granted{
       {TopicId(7), 2}, {ImageKind::kFold, Offset(300), 9000, DigestOf("snapshot")}, 512, 3};
-  const std::string token = transport::EncodeResumeToken(granted);
-  const Digest seal = transport::DecodeResumeToken(transport::SealImageToken(token))->image.digest;
+  const std::string token = frontend::EncodeResumeToken(granted);
+  const Digest seal = frontend::DecodeResumeToken(frontend::SealImageToken(token))->image.digest;
   const auto check = [token, seal](absl::string_view input) -> Rewritten {
     std::string checksum;
     AddLittleEndian(Crc32c(input), 4, &checksum);
-    auto place = transport::DecodeResumeToken(absl::StrCat(checksum, input));
+    auto place = frontend::DecodeResumeToken(absl::StrCat(checksum, input));
     if (!place.has_value()) return std::nullopt;
-    const std::string own = transport::EncodeResumeToken(*place);
+    const std::string own = frontend::EncodeResumeToken(*place);
     const Digest digest = std::exchange(place->image.digest, seal);
-    CHECK(transport::OpenImageToken(transport::SealImageToken(own), digest.bytes()) == own);
-    const std::string forged = transport::EncodeResumeToken(*place);
-    CHECK_EQ(transport::OpenImageToken(forged, digest.bytes()).has_value(), own == token);
+    CHECK(frontend::OpenImageToken(frontend::SealImageToken(own), digest.bytes()) == own);
+    const std::string forged = frontend::EncodeResumeToken(*place);
+    CHECK_EQ(frontend::OpenImageToken(forged, digest.bytes()).has_value(), own == token);
     return own.substr(checksum.size());
   };
   return {"sealed_token", check, {token.substr(4)}};
@@ -320,30 +319,30 @@ std::vector<Parser> Parsers() {
                    std::string("\0\x03\0\0\0\0\0\0\0\0\0", 11));
   std::vector<Parser> parsers = {{"compressed", CheckCompressed, {gzip}},
                                  {"plain", CheckPlain, {std::string(kPlainBytesMax, 'x')}}};
-  parsers.push_back(TokenParser("page_token", transport::PageToken{TopicId(7), 2, "web/color"},
-                                transport::ParsePageToken));
+  parsers.push_back(TokenParser("page_token", frontend::PageToken{TopicId(7), 2, "web/color"},
+                                frontend::ParsePageToken));
   parsers.push_back(TokenParser(
       "resume_token",
-      transport::WatchToken{TopicId(7), {{Offset(300), Epoch(2)}, {Offset(1), Epoch(1)}}},
-      transport::ParseWatchToken));
+      frontend::WatchToken{TopicId(7), {{Offset(300), Epoch(2)}, {Offset(1), Epoch(1)}}},
+      frontend::ParseWatchToken));
   parsers.push_back(TokenParser("history_token",
-                                transport::HistoryToken{TopicId(7),
+                                frontend::HistoryToken{TopicId(7),
                                                         1'700'000'000'000,
                                                         2,
                                                         {Offset(300), Epoch(2)},
                                                         Offset(5),
                                                         Offset(90),
                                                         "place"},
-                                transport::ParseHistoryToken));
+                                frontend::ParseHistoryToken));
   parsers.push_back(SealParser());
-  for (const transport::Method& method : transport::AllMethods()) {
+  for (const Method& method : AllMethods()) {
     const std::string name = absl::StrReplaceAll(method.path + 1, {{"/", "."}});
     const pb::MethodDescriptor* declared =
         pb::DescriptorPool::generated_pool()->FindMethodByName(name);
     CHECK(declared != nullptr) << "no schema has " << name;
     const pb::Descriptor& type = *declared->input_type();
     const pb::Message* prototype = pb::MessageFactory::generated_factory()->GetPrototype(&type);
-    const auto parser = std::make_shared<transport::RequestParser>(method, type, kMemoryMax);
+    const auto parser = std::make_shared<RequestParser>(method, type, kMemoryMax);
     const auto check = method.budget.awaits_memory ? CheckAppend : CheckRequest;
     // An unknown field gives the mutations of an empty request something to change.
     const std::string unknown = "\xf8\x7f\x01";

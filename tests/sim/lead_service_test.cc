@@ -38,14 +38,14 @@ SimOptions CalmOptions() {
 template <typename Response>
 struct Stream {
   void Send(const google::protobuf::Message& request) {
-    call->Write(transport::Serialized(request));
+    call->Write(Serialized(request));
   }
   std::string Reason() const {
-    const auto info = transport::ErrorInfoOf(transport::RpcStatusOf(end.value()));
+    const auto info = ErrorInfoOf(RpcStatusOf(end.value()));
     return info.has_value() ? info->reason() : end->error_message();
   }
 
-  std::shared_ptr<transport::PeerStream> call;
+  std::shared_ptr<PeerStream> call;
   std::vector<Response> got;
   std::optional<grpc::Status> end;
   bool reads = true;
@@ -83,7 +83,7 @@ class LeadServiceTest : public testing::Test {
   Stream<Response>& Open(const SimNode& node, std::list<Stream<Response>>* streams) {
     Stream<Response>& stream = streams->emplace_back();
     stream.call =
-        cluster_.world().calls.Dial(node.id())->NewStream(transport::PathOf<Request>(), "");
+        cluster_.world().calls.Dial(node.id())->NewStream(PathOf<Request>(), "");
     const auto on_message = [&stream](grpc::ByteBuffer bytes) {
       Response& message = stream.got.emplace_back();
       EXPECT_TRUE(grpc::SerializationTraits<Response>::Deserialize(&bytes, &message).ok());
@@ -282,7 +282,7 @@ TEST_F(LeadGrowthTest, ALaggingNodeServesAnAddedPartitionOnceItHasCaughtUp) {
   const auto send = [&](auto request, auto response) {
     request.set_topic("jobs");
     request.set_partition(3);
-    transport::CallUnary<decltype(response)>(*cluster_.world().calls.Dial(home_->id()), "", request,
+    CallUnary<decltype(response)>(*cluster_.world().calls.Dial(home_->id()), "", request,
                                              seconds(20),
                                              [&codes](const grpc::Status& status, const auto&) {
                                                codes.push_back(status.error_code());

@@ -20,7 +20,7 @@
 #include "service/frontend/routing/topic_ids.h"
 #include "service/frontend/write/init_producer.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr int32_t kPageSizeDefault = 100;
@@ -314,4 +314,4 @@ void AdminService::AddSetStopNotice(std::function<void(v1::SetStopNoticeRequest:
       });
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -13,7 +13,7 @@
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/client_service.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class AdminService : public ClientService {
  public:
@@ -35,4 +35,4 @@ class AdminService : public ClientService {
   std::function<void(v1::TopicKeyUsage*)> report_keys_ = [](v1::TopicKeyUsage*) {};
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -17,7 +17,7 @@
 #include "service/frontend/routing/catalog_change.h"
 #include "service/rpc/dispatch/caller.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // An unknown role stays one, and access::FindFault names it.
@@ -109,4 +109,4 @@ void ServeAlterAccess(const ClientCall<v1::AlterAccessRequest, v1::AlterAccessRe
   ChangeCatalog(call, std::move(alteration), std::move(steps));
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

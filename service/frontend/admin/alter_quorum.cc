@@ -21,7 +21,7 @@
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using ChangeKind = controller::PlanChange::Kind;
@@ -285,4 +285,4 @@ void ServeRemoveVoter(const ClientCall<v1::RemoveVoterRequest, v1::RemoveVoterRe
   ChangeVoters(call, ChangeKind::kRemove);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -13,7 +13,7 @@
 #include "service/frontend/routing/partition_read.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using Quorum = v1::DescribeQuorumResponse::Partition;
@@ -152,4 +152,4 @@ void AwaitVoters(ClientParts& parts, CallOptions options, VoterGoal goal, VoterR
   parts.workers.Post([wait] { wait->Ask(); });
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

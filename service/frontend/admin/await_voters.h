@@ -17,7 +17,7 @@
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_parts.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 using VoterResults = google::protobuf::RepeatedPtrField<v1::VoterChangeResult>;
 // The results are valid only if the status is OK.
@@ -36,4 +36,4 @@ struct VoterGoal {
 void AwaitVoters(ClientParts& parts, CallOptions options, VoterGoal goal, VoterResults results,
                  VotersDone done);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

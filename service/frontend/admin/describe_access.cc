@@ -20,7 +20,7 @@
 #include "service/frontend/routing/await_catalog.h"
 #include "service/frontend/routing/partition_lookup.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr int32_t kAccessPageDefault = 100;
@@ -132,4 +132,4 @@ void ServeDescribeAccess(
       });
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -12,7 +12,7 @@
 #include "service/frontend/routing/forward_call.h"
 #include "service/rpc/endpoint_codec.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using ClusterCall = ClientCall<v1::DescribeClusterRequest, v1::DescribeClusterResponse>;
@@ -81,4 +81,4 @@ void ServeDescribeCluster(const ClusterCall& call) {
       });
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -15,7 +15,7 @@
 #include "service/rpc/plan_waits.h"
 #include "service/rpc/soundness_codec.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using ReplicaState = v1::DescribeQuorumResponse::ReplicaState;
@@ -190,4 +190,4 @@ void DescribeQuorumTraits::Finish(const ClientParts& parts, Response* response) 
   }
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -8,7 +8,7 @@
 #include "quorum/v1/admin.pb.h"
 #include "service/frontend/routing/client_parts.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 struct DescribeQuorumTraits {
   using Request = v1::DescribeQuorumRequest;
@@ -33,4 +33,4 @@ void EncodeName(const ReplicaKey& key, Message* name) {
   name->set_directory_id(key.directory.ToString());
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -14,7 +14,7 @@
 #include "service/frontend/admin/partition_change.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // A cancelled call is not announced, so the wait for a new leader asks for that this often.
@@ -149,4 +149,4 @@ void ServeElectLeader(const ClientCall<v1::ElectLeaderRequest, v1::ElectLeaderRe
   ElectLeader::ServeAll<ElectLeader>(call);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

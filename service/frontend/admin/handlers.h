@@ -6,7 +6,7 @@
 #include "quorum/v1/admin.pb.h"
 #include "service/frontend/routing/client_service.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // alter_quorum.cc
 void ServeAlterQuorum(const ClientCall<v1::AlterQuorumRequest, v1::AlterQuorumResponse>& call);
@@ -29,4 +29,4 @@ void ServeRefillReplica(
     const ClientCall<v1::RefillReplicaRequest, v1::RefillReplicaResponse>& call);
 void ServeTrimTopic(const ClientCall<v1::TrimTopicRequest, v1::TrimTopicResponse>& call);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -7,7 +7,7 @@
 #include "service/frontend/routing/catalog_change.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 CallError NoNodeId() { return InvalidField("node_id", "is required, and must be in [1, 2^31)"); }
@@ -42,4 +42,4 @@ void ServeRemoveNode(const ClientCall<v1::RemoveNodeRequest, v1::RemoveNodeRespo
   ChangeCatalog(call, removal, std::move(steps));
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

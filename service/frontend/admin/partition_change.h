@@ -20,7 +20,7 @@
 #include "service/rpc/call_error.h"
 #include "service/rpc/entry_countdown.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 template <typename Request, typename Response>
 class PartitionChange : public RoutedCall {
@@ -116,4 +116,4 @@ class PartitionChange : public RoutedCall {
   const Entry entry_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

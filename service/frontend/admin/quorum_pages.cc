@@ -21,7 +21,7 @@
 #include "service/rpc/call_error.h"
 #include "service/rpc/wire_limits.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr int kQuorumPageSizeMax = 5'000;
@@ -151,4 +151,4 @@ void ServeDescribeQuorum(
   });
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -13,7 +13,7 @@
 #include "service/rpc/call_error.h"
 #include "service/shard/api/client_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 namespace {
 
@@ -128,4 +128,4 @@ void ServeRefillReplica(
   std::make_shared<Refill>(call)->Start();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -13,7 +13,7 @@
 #include "service/rpc/call_error.h"
 #include "service/shard/api/client_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 namespace {
 
@@ -98,4 +98,4 @@ void ServeTrimTopic(const ClientCall<v1::TrimTopicRequest, v1::TrimTopicResponse
   PartitionTrim::ServeAll<PartitionTrim>(call);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

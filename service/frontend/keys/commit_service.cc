@@ -8,7 +8,7 @@
 #include "service/frontend/keys/write/txn_flow.h"
 #include "service/rpc/dispatch/caller.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 std::optional<CallError> CheckCommit(const v1::CommitRequest& request) {
@@ -66,4 +66,4 @@ CommitService::CommitService(KeyService& keys)
   AddUnary<v1::CommitRequest, v1::CommitResponse>("Commit", serve);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

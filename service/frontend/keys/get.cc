@@ -18,7 +18,7 @@
 #include "service/frontend/routing/leader_watermark.h"
 #include "service/frontend/routing/topic_ids.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using GetCall = ClientCall<v1::GetRequest, v1::GetResponse>;
@@ -223,4 +223,4 @@ void ServeGetKey(KeyTables& tables, const ClientCall<v1::GetKeyRequest, v1::GetK
                [answer = call.answer](const CallError& error) { answer->Finish(error.ToGrpc()); });
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -10,9 +10,9 @@
 #include "service/frontend/keys/table/key_tables.h"
 #include "service/frontend/routing/client_service.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 void ServeGet(KeyTables& tables, const ClientCall<v1::GetRequest, v1::GetResponse>& call);
 void ServeGetKey(KeyTables& tables, const ClientCall<v1::GetKeyRequest, v1::GetKeyResponse>& call);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

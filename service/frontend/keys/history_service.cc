@@ -28,7 +28,7 @@
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/dispatch/caller.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using google::protobuf::util::TimeUtil;
@@ -368,4 +368,4 @@ HistoryService::HistoryService(KeyTables& tables)
       "History", [&readers = tables.readers()](const auto& call) { ServeHistory(readers, call); });
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

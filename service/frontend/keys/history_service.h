@@ -10,7 +10,7 @@
 
 #include "service/frontend/routing/client_service.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class KeyTables;
 
@@ -20,4 +20,4 @@ class HistoryService : public ClientService {
   explicit HistoryService(KeyTables& tables);
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

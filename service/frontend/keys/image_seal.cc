@@ -3,7 +3,7 @@
 #include "base/digest.h"
 #include "service/frontend/read/image_cursor.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 std::string SealImageToken(absl::string_view token) {
   std::optional<ImagePlace> place = DecodeResumeToken(token);
@@ -22,4 +22,4 @@ std::optional<std::string> OpenImageToken(absl::string_view sealed, absl::string
   return token;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

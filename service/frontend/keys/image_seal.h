@@ -15,7 +15,7 @@
 
 #include "absl/strings/string_view.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // Returns an empty string unless `token` is a resume token.
 std::string SealImageToken(absl::string_view token);
@@ -23,4 +23,4 @@ std::string SealImageToken(absl::string_view token);
 // Accepts any bytes. Returns nothing unless a node has sealed them for the snapshot with `sha256`.
 std::optional<std::string> OpenImageToken(absl::string_view sealed, absl::string_view sha256);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -10,7 +10,7 @@
 #include "service/frontend/keys/write/expiry.h"
 #include "service/frontend/keys/write/txn_flow.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 template <typename Request, typename Response>
 void KeyService::AddWrite(const char* name) {
@@ -68,4 +68,4 @@ KeyStats KeyService::stats() const {
   return stats;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -12,7 +12,7 @@
 #include "service/frontend/routing/client_service.h"
 #include "service/rpc/key_stats.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class KeyTables;
 class Watchers;
@@ -41,4 +41,4 @@ class KeyService : public ClientService {
   const std::shared_ptr<Watchers> watchers_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -15,7 +15,7 @@
 #include "service/frontend/keys/table/key_tokens.h"
 #include "service/frontend/keys/table/key_topic.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using ListCall = ClientCall<v1::ListRequest, v1::ListResponse>;
@@ -134,4 +134,4 @@ void ServeList(KeyTables& tables, const ListCall& call) {
       [call](const CallError& error) { call.Fail(error); });
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -9,8 +9,8 @@
 #include "service/frontend/keys/table/key_tables.h"
 #include "service/frontend/routing/client_service.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 void ServeList(KeyTables& tables, const ClientCall<v1::ListRequest, v1::ListResponse>& call);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -20,7 +20,7 @@
 #include "service/frontend/routing/routed_call.h"
 #include "service/rpc/call_deadline.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using ServedWait = ServedCall<v1::AwaitTurnRequest, v1::AwaitTurnResponse>;
@@ -163,4 +163,4 @@ TurnService::TurnService(KeyService& keys)
   AddCall<v1::AwaitTurnRequest, v1::AwaitTurnResponse>("AwaitTurn", serve);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

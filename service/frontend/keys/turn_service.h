@@ -7,7 +7,7 @@
 #include "service/frontend/keys/key_service.h"
 #include "service/frontend/routing/client_service.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class TurnService : public ClientService {
  public:
@@ -15,4 +15,4 @@ class TurnService : public ClientService {
   explicit TurnService(KeyService& keys);
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -19,7 +19,7 @@
 #include "service/rpc/entry_countdown.h"
 #include "service/rpc/scheduler.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using BindingOutcome = BindingReport::Outcome;
@@ -307,4 +307,4 @@ BindingService::BindingService(ClientParts& parts) : ClientService("quorum.v1.No
   Add("ExchangeBindings", ServeExchangeBindings);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -25,7 +25,7 @@
 #include "service/lead/effects.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 struct BindingsCall {
   using Entry = lead::BindingsCall::Entry;
@@ -61,4 +61,4 @@ class BindingService : public ClientService {
   explicit BindingService(ClientParts& parts);
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

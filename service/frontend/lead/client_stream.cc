@@ -10,7 +10,7 @@
 #include "service/rpc/messages.h"
 #include "service/rpc/wire_limits.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr Duration kCutSilence = std::chrono::milliseconds(kServerKeepaliveTimeoutMs / 10 * 9);
@@ -200,4 +200,4 @@ void ClientStream::ProcessTimers() {
   alarm_.SetBy(std::min({write_due, join_due_, end_}), weak_from_this());
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -30,7 +30,7 @@
 #include "service/rpc/dispatch/request_reader.h"
 #include "service/rpc/server_call.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // A member is disconnected if its send queue exceeds this size, or one write exceeds this timeout.
 inline constexpr size_t kLeadQueueBytesMax = size_t{4} << 20;
@@ -125,4 +125,4 @@ class ClientStream final : public Reactor, public std::enable_shared_from_this<C
   bool finished_ = false;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -19,7 +19,7 @@
 #include "service/rpc/messages.h"
 #include "service/rpc/peer_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // The search for a stream is short, because the client may know a node that is better off.
@@ -222,4 +222,4 @@ void AskForOwners(const std::shared_ptr<LeadDrivers>& drivers, const OwnersCall&
   std::make_shared<OwnersQuestion>(drivers, call)->Start();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -17,7 +17,7 @@
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_service.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 void ConnectMember(const std::shared_ptr<LeadDrivers>& drivers, const v1::LeadRequest::Join& join,
                    const CallOptions& options, const std::shared_ptr<ClientStream>& stream);
@@ -31,4 +31,4 @@ using OwnersCall = ClientCall<v1::DescribeOwnersRequest, v1::DescribeOwnersRespo
 // Finishes the call, on any thread.
 void AskForOwners(const std::shared_ptr<LeadDrivers>& drivers, const OwnersCall& call);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

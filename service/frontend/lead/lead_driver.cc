@@ -18,7 +18,7 @@
 #include "service/frontend/routing/topic_ids.h"
 #include "service/rpc/messages.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // A message for watchers names all partitions, so the changes of this time share one.
@@ -281,4 +281,4 @@ void LeadDriver::End(const CallError& error) {
   }
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -31,7 +31,7 @@
 #include "service/lead/coordinator.h"
 #include "service/shard/api/client_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // One step of a coordinator, before its effects are carried out.
 struct LeadStep {
@@ -138,4 +138,4 @@ class LeadDriver : public std::enable_shared_from_this<LeadDriver> {
   lead::GroupCounts counted_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

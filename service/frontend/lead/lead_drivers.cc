@@ -4,7 +4,7 @@
 #include <iterator>
 #include <utility>
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // A change of the cluster metadata visits all drivers, so the changes of this time share one visit.
@@ -55,4 +55,4 @@ void LeadDrivers::OnCatalogChanged() {
   }
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -16,7 +16,7 @@
 #include "service/frontend/routing/client_parts.h"
 #include "service/shard/api/client_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class LeadDrivers : public std::enable_shared_from_this<LeadDrivers> {
  public:
@@ -43,4 +43,4 @@ class LeadDrivers : public std::enable_shared_from_this<LeadDrivers> {
   std::shared_ptr<const std::function<void()>> catalog_waiter_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -7,7 +7,7 @@
 #include "quorum/v1/lead.pb.h"
 #include "service/rpc/messages.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // A node that takes longer to acknowledge a stream, or to end it after `closed`, may hang.
@@ -57,4 +57,4 @@ void RelayStream(const std::shared_ptr<LeadThread>& thread,
   CancelIfSilent(*thread, peer, taken);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -18,7 +18,7 @@
 #include "service/frontend/lead/lead_thread.h"
 #include "service/rpc/peer_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // Gets the status of the call, possibly after the end of the client's stream. If `taken` is false,
 // the other node has not acknowledged the stream, and nothing was sent to the client.
@@ -30,4 +30,4 @@ void RelayStream(const std::shared_ptr<LeadThread>& thread,
                  const std::shared_ptr<PeerStream>& peer, const grpc::ByteBuffer& first,
                  const RelayEnded& ended);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -9,7 +9,7 @@
 #include "base/log/control_record.h"
 #include "service/frontend/routing/partition_lookup.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr size_t kMemberIdBytesMax = 255;
@@ -107,4 +107,4 @@ std::variant<lead::Event, CallError> DecodeLeadRequest(const v1::LeadRequest& re
   return lead::Leave{stream};
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

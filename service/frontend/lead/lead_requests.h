@@ -14,7 +14,7 @@
 #include "service/lead/events.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // Returns `name`, or the default group name if it is empty.
 std::string GroupNamed(const std::string& name);
@@ -32,4 +32,4 @@ std::optional<uint32_t> MissingPartitionIn(const v1::LeadRequest& request, uint3
 std::variant<lead::Event, CallError> DecodeLeadRequest(const v1::LeadRequest& request,
                                                        lead::StreamId stream);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -9,7 +9,7 @@
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 void EncodeAlive(const lead::Alive& alive, v1::LeadResponse::Alive* message) {
@@ -145,4 +145,4 @@ grpc::Status StatusOfEnd(lead::EndStream::Reason reason, const std::string& memb
       lead::kGroupsMax);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -15,7 +15,7 @@
 #include "service/lead/effects.h"
 #include "service/lead/owners.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // The topic of a coordinator. Only its partition count can change.
 struct CoordinatedTopic {
@@ -32,4 +32,4 @@ v1::Owners EncodeOwners(const lead::Owners& owners, const CoordinatedTopic& topi
 grpc::Status StatusOfEnd(lead::EndStream::Reason reason, const std::string& member,
                          const CoordinatedTopic& topic);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

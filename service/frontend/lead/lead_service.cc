@@ -8,7 +8,7 @@
 #include "service/frontend/lead/coordinator_search.h"
 #include "service/frontend/lead/lead_requests.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // The part of --memory-max for one stream. Streams are counted and not charged, because a member
@@ -96,4 +96,4 @@ void LeadService::ServeDescribeOwners(
   AskForOwners(drivers_, {call, parts_, options});
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -22,7 +22,7 @@
 #include "service/rpc/connection_ages.h"
 #include "service/rpc/lead_stats.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class LeadService final : public ClientService {
  public:
@@ -51,4 +51,4 @@ class LeadService final : public ClientService {
   std::atomic<size_t> streams_{0};
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

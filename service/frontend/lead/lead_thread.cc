@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // A timer cannot be cancelled, so this bounds the life of the needless ones.
@@ -39,4 +39,4 @@ void LeadTimer::SetBy(MonoTime due, std::weak_ptr<void> owner) {
   });
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

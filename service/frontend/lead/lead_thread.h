@@ -15,7 +15,7 @@
 #include "base/time.h"
 #include "service/rpc/scheduler.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class LeadThread : public std::enable_shared_from_this<LeadThread> {
  public:
@@ -53,4 +53,4 @@ class LeadTimer {
   MonoTime due_ = kNever;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -14,7 +14,7 @@
 #include "service/rpc/dispatch/request_reader.h"
 #include "service/rpc/server_call.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // range_read.cc
 void ServeRead(ReadParts& shared, const ClientCall<v1::ReadRequest, v1::ReadResponse>& served);
@@ -27,4 +27,4 @@ void ServeTail(ReadParts& shared, const v1::TailRequest& request, const CallOpti
 // tail_many.cc
 void ServeTailMany(ReadParts& shared, ServerCall& call, const RequestReader& reader);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -14,7 +14,7 @@
 #include "quorum/v1/record.pb.h"
 #include "service/rpc/wire_rope.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 namespace {
 
@@ -187,4 +187,4 @@ v1::TailResponse::Reset AnnounceImage(const ImageId& image) {
   return reset;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

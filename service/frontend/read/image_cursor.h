@@ -23,7 +23,7 @@
 #include "service/frontend/read/message_budget.h"
 #include "service/shard/api/client_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // The content of a resume token.
 struct ImagePlace {
@@ -99,4 +99,4 @@ class ImageCursor {
 // Returns the message that announces the image to a reader.
 v1::TailResponse::Reset AnnounceImage(const ImageId& image);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

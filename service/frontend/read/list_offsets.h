@@ -9,7 +9,7 @@
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_deadline.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 struct ListOffsetsTraits {
   using Request = v1::ListOffsetsRequest;
@@ -46,4 +46,4 @@ struct ListOffsetsTraits {
   static void Finish(const ClientParts& /*parts*/, Response* /*response*/) {}
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

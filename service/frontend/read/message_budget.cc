@@ -5,7 +5,7 @@
 #include "base/log/record_batch.h"
 #include "base/wire.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 int64_t MessageBudget::TakeRecords(absl::string_view batch, int64_t first, int64_t count) {
   const size_t whole = kFraming + batch.size() + static_cast<size_t>(count) * record_growth_;
@@ -35,4 +35,4 @@ size_t MessageBudget::TakeBytes(size_t count) {
   return taken;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

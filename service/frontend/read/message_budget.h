@@ -14,7 +14,7 @@
 #include "absl/strings/string_view.h"
 #include "service/rpc/wire_limits.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class MessageBudget {
  public:
@@ -39,4 +39,4 @@ class MessageBudget {
   size_t left_ = kContentBytesMax;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

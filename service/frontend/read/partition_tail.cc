@@ -20,7 +20,7 @@
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr Duration kFailedReadPause = std::chrono::milliseconds(50);
@@ -322,4 +322,4 @@ void PartitionTail::Close() {
   if (relay != nullptr) relay->Cancel();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -31,7 +31,7 @@
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_parts.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // The objects that all readers of a node share. Must outlive the gRPC server.
 struct ReadParts {
@@ -109,4 +109,4 @@ class PartitionTail : public std::enable_shared_from_this<PartitionTail> {
   bool closed_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

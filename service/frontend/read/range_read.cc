@@ -25,7 +25,7 @@
 #include "service/frontend/routing/routed_call.h"
 #include "service/rpc/call_deadline.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 namespace {
 
@@ -256,4 +256,4 @@ void ReadPage(ReadParts& shared, CallOptions options, v1::ReadRequest request,
   StartRangeRead(shared, options, {page->request, &page->response, page->charge, finish});
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

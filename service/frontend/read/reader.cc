@@ -13,7 +13,7 @@
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/messages.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using Action = Reader::Action;
@@ -379,4 +379,4 @@ Action Reader::Send(std::shared_ptr<const TailMessage> message) {
   return {Action::kSend, std::move(message)};
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

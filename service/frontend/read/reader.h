@@ -34,7 +34,7 @@
 #include "service/rpc/dispatch/memory_budget.h"
 #include "service/shard/api/client_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // One read result, shared by all readers that made the same request. The first one that takes all
 // its records checks and encodes them, and the others send the same message.
@@ -187,4 +187,4 @@ class Reader {
   std::optional<v1::ErrorReason> told_hold_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -14,7 +14,7 @@
 #include "service/frontend/routing/topic_ids.h"
 #include "service/rpc/call_deadline.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr char kStalledKey[] = "stalled";
@@ -151,4 +151,4 @@ CallError UnreadableImage() {
                    "and report a bug of the server if that fails too");
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -16,7 +16,7 @@
 #include "service/rpc/call_error.h"
 #include "service/shard/api/client_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // How long a Read waits for a replica that does not advance, before it asks another one.
 inline constexpr Duration kPageWaitMax = std::chrono::seconds(2);
@@ -59,4 +59,4 @@ CallError NoMemoryForReaders();
 CallError Unreadable(Offset offset);
 CallError UnreadableImage();
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

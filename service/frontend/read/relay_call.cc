@@ -9,7 +9,7 @@
 #include "service/rpc/call_error.h"
 #include "service/rpc/messages.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // Doubles after each silent attempt, so that a node that is merely slow is reached too.
@@ -172,4 +172,4 @@ void RelayCall::Cancel() {
   if (stream_ != nullptr) stream_->Cancel();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

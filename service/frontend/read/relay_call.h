@@ -25,7 +25,7 @@
 #include "service/frontend/routing/routed_call.h"
 #include "service/rpc/peer_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // Returns the error, with the request that resumes the stream as a status detail.
 grpc::Status WithResumeRequest(const CallError& error, const v1::TailRequest& rest);
@@ -87,4 +87,4 @@ class RelayCall : public RoutedCall {
   bool cancelled_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

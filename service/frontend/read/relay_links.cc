@@ -9,7 +9,7 @@
 #include "service/rpc/call_error.h"
 #include "service/rpc/messages.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 std::shared_ptr<void> RelayLinks::Add(NodeId node, PeerChannel& channel,
                                       absl::string_view principal, const v1::TailRequest& request,
@@ -120,4 +120,4 @@ void RelayLinks::Close(Link& link) {
   links_.erase(link.key);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -28,7 +28,7 @@
 #include "service/frontend/routing/client_parts.h"
 #include "service/rpc/peer_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class RelayLinks {
  public:
@@ -73,4 +73,4 @@ class RelayLinks {
   std::map<Key, LinkPtr> links_ ABSL_GUARDED_BY(mutex_);
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <chrono>
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // A timer cannot be cancelled, so this is how long one outlives its stream.
@@ -66,4 +66,4 @@ void ResponseTimer::OnTimer(MonoTime at) {
   on_timeout();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

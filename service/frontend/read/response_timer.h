@@ -20,7 +20,7 @@
 #include "base/time.h"
 #include "service/rpc/scheduler.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class ResponseTimer : public std::enable_shared_from_this<ResponseTimer> {
  public:
@@ -52,4 +52,4 @@ class ResponseTimer : public std::enable_shared_from_this<ResponseTimer> {
   bool stopped_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr size_t kSeekReadBytes = 256 << 10;
@@ -87,4 +87,4 @@ CallError LostByRestore(const OffsetAndEpoch& position, Offset restored_end) {
       .With("restored_end", restored_end.value());
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

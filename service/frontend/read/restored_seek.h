@@ -24,7 +24,7 @@
 #include "service/frontend/read/image_cursor.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // A partition is restored only at its birth, so its id names the image too.
 class RestoredIndex {
@@ -90,4 +90,4 @@ class RestoredSeek {
 // The error for a position that the restored log, whose records end at `restored_end`, never had.
 CallError LostByRestore(const OffsetAndEpoch& position, Offset restored_end);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -7,7 +7,7 @@
 #include "service/rpc/messages.h"
 #include "service/rpc/wire_rope.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 grpc::ByteBuffer EncodeTailRecords(const TailRecords& records,
                                    std::optional<Offset> high_watermark) {
@@ -126,4 +126,4 @@ void AddTailEntry(const v1::TailManyResponse::Entry& entry, const grpc::ByteBuff
   }
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -16,7 +16,7 @@
 #include "service/frontend/read/image_cursor.h"
 #include "service/frontend/read/tail_plan.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 grpc::ByteBuffer EncodeTailRecords(const TailRecords& records,
                                    std::optional<Offset> high_watermark);
@@ -35,4 +35,4 @@ v1::TailResponse OutlineOf(absl::string_view message);
 void AddTailEntry(const v1::TailManyResponse::Entry& entry, const grpc::ByteBuffer* response,
                   std::vector<grpc::Slice>* message);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

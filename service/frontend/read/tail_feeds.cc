@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "service/frontend/routing/partition_lookup.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // After so many tails, the other work of the workers gets its turn.
@@ -180,4 +180,4 @@ void TailFeeds::Probe() {
   for (const auto& group : failed) Answer(group, FailedRead(raft::RaftError::kRequestTimedOut));
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

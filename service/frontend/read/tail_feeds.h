@@ -33,7 +33,7 @@
 #include "service/frontend/routing/client_parts.h"
 #include "service/shard/api/client_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
  public:
@@ -107,4 +107,4 @@ class TailFeeds : public std::enable_shared_from_this<TailFeeds> {
   std::vector<ShardProbe> watches_ ABSL_GUARDED_BY(mutex_);
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

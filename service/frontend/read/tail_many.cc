@@ -35,7 +35,7 @@
 #include "service/rpc/call_error.h"
 #include "service/rpc/messages.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // How often the stream looks at its rights, its reservations and its heartbeat. No heartbeat is
@@ -452,4 +452,4 @@ void ServeTailMany(ReadParts& shared, ServerCall& call, const RequestReader& rea
   std::make_shared<ManyTails>(shared, call, reader)->Start();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -9,7 +9,7 @@
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_deadline.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr Duration kProgressIntervalMin = std::chrono::milliseconds(100);
@@ -349,4 +349,4 @@ bool TailPlan::IsCaughtUp(const shard::ReplicaStatus& replica) const {
   return replica.high_watermark.has_value() && next_ >= *replica.high_watermark;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -28,7 +28,7 @@
 #include "service/rpc/call_error.h"
 #include "service/shard/api/client_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // The interval of a tail that wants no heartbeat.
 inline constexpr Duration kNoHeartbeat = std::chrono::hours(24 * 365);
@@ -220,4 +220,4 @@ class TailPlan {
   int64_t records_sent_ = 0;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -8,7 +8,7 @@
 #include "service/frontend/read/tail_codec.h"
 #include "service/rpc/call_deadline.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // While the client is busy with one message, so many small ones of the link may wait for it.
@@ -215,4 +215,4 @@ void TailRelay::Cancel() {
   queue_.clear();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

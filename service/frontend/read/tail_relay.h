@@ -36,7 +36,7 @@
 #include "service/frontend/read/tail_sink.h"
 #include "service/frontend/routing/client_parts.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class TailRelay : public std::enable_shared_from_this<TailRelay> {
  public:
@@ -106,4 +106,4 @@ class TailRelay : public std::enable_shared_from_this<TailRelay> {
   std::string kept_progress_ ABSL_GUARDED_BY(mutex_);
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -13,7 +13,7 @@
 
 #include "service/rpc/dispatch/memory_budget.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // An encoded v1::TailResponse. Its bytes count against the memory budget until it is destroyed.
 struct TailMessage {
@@ -52,4 +52,4 @@ class TailSink {
   virtual bool TakesRecords() { return true; }
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -9,7 +9,7 @@
 #include "service/frontend/read/handlers.h"
 #include "service/rpc/server_call.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 class TailStream final : public Reactor, public TailSink {
@@ -59,4 +59,4 @@ void ServeTail(ReadParts& shared, const v1::TailRequest& request, const CallOpti
   stream->tail->Open();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

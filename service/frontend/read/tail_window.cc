@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 void TailWindow::Ask(Tail tail, size_t bytes, Work work) {
   GiveUp(tail);
@@ -34,4 +34,4 @@ void TailWindow::ExpireReservations(MonoTime now) {
   }
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -27,7 +27,7 @@
 
 #include "base/time.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class TailWindow {
  public:
@@ -74,4 +74,4 @@ class TailWindow {
   size_t queued_ = 0;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -7,7 +7,7 @@
 #include "base/text/shown.h"
 #include "service/rpc/messages.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // For headers and records, because both have a value that is text or bytes.
@@ -64,4 +64,4 @@ std::optional<grpc::ByteBuffer> TailMessageAsText(grpc::ByteBuffer message) {
   return Serialized(answer);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

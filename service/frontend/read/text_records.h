@@ -13,7 +13,7 @@
 
 #include "quorum/v1/log.pb.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // Returns the record as text, with its offset and its leader epoch. Keys and values that are not
 // UTF-8 stay bytes.
@@ -23,4 +23,4 @@ v1::TextRecord TextRecordOf(const v1::RecordBatch& batch, v1::Record record);
 // Returns nothing if the message cannot be parsed.
 std::optional<grpc::ByteBuffer> TailMessageAsText(grpc::ByteBuffer message);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -12,7 +12,7 @@
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/partition_lookup.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // A leader that has handed over gets this time for its answer, which is certain.
@@ -207,4 +207,4 @@ std::shared_ptr<AttemptWatch::Attempt> AttemptWatch::Add(PartitionId partition, 
   return attempt;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

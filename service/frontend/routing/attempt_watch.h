@@ -19,7 +19,7 @@
 #include "base/time.h"
 #include "service/shard/api/replica_status.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 struct ClientParts;
 
@@ -94,4 +94,4 @@ class AttemptWatch {
   const std::shared_ptr<Loop> loop_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

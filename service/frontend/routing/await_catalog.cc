@@ -9,7 +9,7 @@
 #include "base/mutex.h"
 #include "service/frontend/routing/leader_watermark.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // A cancelled call is not announced, so a wait asks for that this often.
@@ -118,4 +118,4 @@ void AwaitCurrentCatalog(ClientParts& parts, CallOptions options,
                      });
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

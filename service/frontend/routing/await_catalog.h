@@ -16,7 +16,7 @@
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_parts.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // Calls `done` with true when the catalog has reached `goal`. Calls it with false at the deadline
 // of `options`, or soon after the call was cancelled.
@@ -44,4 +44,4 @@ void AwaitCurrentCatalog(ClientParts& parts, CallOptions options,
                          std::function<void(const CallOptions&)> run,
                          CatalogWait wait = CatalogWait::kFull);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

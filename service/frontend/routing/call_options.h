@@ -23,7 +23,7 @@
 #include "service/rpc/founding.h"
 #include "service/rpc/server_call.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 struct CallOptions {
   // False if another node has forwarded the call, or if the client forbids it.
@@ -126,4 +126,4 @@ std::optional<CallError> CheckTopics(const ClientParts& parts, const Request& re
   return InvalidField("topics", absl::StrCat("at most ", parts.limits.entries_max, " entries"));
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -5,7 +5,7 @@
 
 #include "base/plant.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 CallRoute::CallRoute(const RouteRules& rules, std::vector<NodeId> replicas, MonoTime deadline)
     : rules_(rules), replicas_(std::move(replicas)), deadline_(deadline) {
@@ -84,4 +84,4 @@ NodeId CallRoute::NextReplica() {
   return replica;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

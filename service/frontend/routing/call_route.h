@@ -56,7 +56,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 struct RouteRules {
   NodeId self;
@@ -150,4 +150,4 @@ class CallRoute {
   static constexpr int kAttemptsInARowMax = 3;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -28,7 +28,7 @@
 #include "service/frontend/routing/routed_call.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // The value of this trailer is CatalogView::Position as a decimal number.
 inline constexpr char kCatalogPositionKey[] = "quorum-catalog-position";
@@ -150,4 +150,4 @@ void ChangeCatalog(const ClientCall<Request, Response>& call, Change change,
   ChangeCatalog(call.parts, call.request, call.options, std::move(steps));
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -25,7 +25,7 @@
 #include "service/rpc/scheduler.h"
 #include "service/shard/api/shard_api.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 struct ClientLimits {
   // The encoded size of one record, and of the records of one batch, in bytes.
@@ -106,4 +106,4 @@ struct ClientParts {
   Workers& workers = fair_workers.direct();
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -24,7 +24,7 @@
 #include "service/rpc/dispatch/service.h"
 #include "service/rpc/server_call.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // A unary call of a client, with its options.
 template <typename Request, typename Response>
@@ -104,4 +104,4 @@ class ClientService : public Service {
   static constexpr size_t kFreeBytesMax = 64 << 10;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -2,7 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using controller::ControllerError;
@@ -121,4 +121,4 @@ CallError ErrorOf(const controller::ControllerResult& result, const std::string&
                 "does not know: report it with the server's log");
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -9,9 +9,9 @@
 #include "service/controller/api/catalog_api.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // `result` must hold an error. `topic` is the name that the client used.
 CallError ErrorOf(const controller::ControllerResult& result, const std::string& topic);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

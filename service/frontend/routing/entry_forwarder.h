@@ -39,7 +39,7 @@
 #include "service/frontend/routing/forward_call.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // `Request` and `Response` have topics, and these have partitions, in the same order.
 template <typename Request, typename Response>
@@ -165,4 +165,4 @@ class EntryForwarder : public std::enable_shared_from_this<EntryForwarder<Reques
   bool flush_is_due_ ABSL_GUARDED_BY(mutex_) = true;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

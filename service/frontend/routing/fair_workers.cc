@@ -1,6 +1,6 @@
 #include "service/frontend/routing/fair_workers.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 void FairWorkers::Post(TopicId topic, Load load, std::function<void()> work) {
   {
@@ -34,4 +34,4 @@ void FairWorkers::RunNext() {
   }
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

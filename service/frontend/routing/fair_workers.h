@@ -18,7 +18,7 @@
 #include "base/mutex.h"
 #include "service/rpc/scheduler.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class FairWorkers {
  public:
@@ -49,4 +49,4 @@ class FairWorkers {
   Workers& workers_ = *pool_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -15,7 +15,7 @@
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/peer_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // Marks a request, or the header of an upload, as forwarded. Returns the time-out of the call.
 template <typename Request>
@@ -34,4 +34,4 @@ void ForwardCall(ClientParts& parts, const Caller* caller, PeerChannel& channel,
   CallUnary(channel, PrincipalOf(caller), request, timeout, std::move(done), trailers);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -14,7 +14,7 @@
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/routed_call.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 struct SharedQuestion {
   struct Reader {
@@ -187,4 +187,4 @@ void AskLeaderWatermark(ClientParts& parts, CallOptions options, std::string top
                            });
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -15,7 +15,7 @@
 #include "service/frontend/routing/call_options.h"
 #include "service/frontend/routing/client_parts.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // With OK, the offset covers every record whose append was acknowledged before the question.
 using WatermarkDone = std::function<void(const grpc::Status&, Offset)>;
@@ -25,4 +25,4 @@ using WatermarkDone = std::function<void(const grpc::Status&, Offset)>;
 void AskLeaderWatermark(ClientParts& parts, CallOptions options, std::string topic,
                         PartitionId partition, WatermarkDone done);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

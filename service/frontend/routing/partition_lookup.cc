@@ -11,7 +11,7 @@
 #include "service/frontend/routing/topic_ids.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 CallError RetrySoon(v1::ErrorReason reason, const std::string& message) {
   return CallError(reason, message).WithRetryAfter(std::chrono::milliseconds(100));
@@ -162,4 +162,4 @@ std::optional<CallError> RefuseOtherCluster(const ClientParts& parts,
   return RefuseAsStray(parts.self.founding);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -17,7 +17,7 @@
 #include "service/frontend/routing/client_parts.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 struct CallOptions;
 
@@ -87,4 +87,4 @@ std::optional<CallError> RefuseOtherCluster(const ClientParts& parts,
 // The same, and also if this node is shutting down. For streams, which get no grace period.
 std::optional<CallError> RefuseCall(const ClientParts& parts, const std::string& cluster_id);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

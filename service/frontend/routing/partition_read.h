@@ -27,7 +27,7 @@
 #include "service/rpc/call_error.h"
 #include "service/rpc/entry_countdown.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // `Traits` names the messages and says how an entry is filled:
 //   using Request, Response;
@@ -242,4 +242,4 @@ void ReadPartitions(ClientParts& parts, const typename Traits::Request& request,
   AwaitTopics(parts, request, options, read);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

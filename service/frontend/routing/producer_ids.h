@@ -14,7 +14,7 @@
 #include "absl/base/thread_annotations.h"
 #include "base/mutex.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class ProducerIds {
  public:
@@ -56,4 +56,4 @@ class ProducerIds {
   bool refilling_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

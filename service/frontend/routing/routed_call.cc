@@ -9,7 +9,7 @@
 #include "service/frontend/routing/await_catalog.h"
 #include "service/frontend/routing/partition_lookup.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr Duration kFilesLostPatience = std::chrono::seconds(1);
@@ -271,4 +271,4 @@ CallOptions LeaveTimeToAnswer(CallOptions options, MonoTime now) {
   return options;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -42,7 +42,7 @@
 #include "service/rpc/peer_calls.h"
 #include "service/shard/api/client_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // Whether the table of methods allows to repeat a request. `marked` is the condition of
 // Repeat::kIfMarked.
@@ -191,4 +191,4 @@ bool PostToShard(ClientParts& parts, PartitionId partition, shard::ShardCall cal
 // thousands of errors, or the way to a distant client, take longer than the margin of TimeLeft.
 CallOptions LeaveTimeToAnswer(CallOptions options, MonoTime now);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -13,7 +13,7 @@
 #include "base/ids.h"
 #include "base/mutex.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 struct SharedQuestion;
 
@@ -23,4 +23,4 @@ struct SharedQuestions {
   std::multimap<PartitionId, std::shared_ptr<SharedQuestion>> unsent ABSL_GUARDED_BY(mutex);
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

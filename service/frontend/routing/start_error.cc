@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 CallError Restoring() {
   return CallError(v1::ERROR_REASON_RESTORING,
@@ -68,4 +68,4 @@ std::optional<CallError> StartRefusalError(const shard::StartResult& result) {
   return std::nullopt;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -9,11 +9,11 @@
 #include "service/rpc/call_error.h"
 #include "service/shard/api/client_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 CallError Restoring();
 
 // Returns the error for `result.refusal`, or nothing if the leader has refused nothing.
 std::optional<CallError> StartRefusalError(const shard::StartResult& result);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -6,7 +6,7 @@
 
 #include "base/plant.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 namespace {
 
@@ -52,4 +52,4 @@ void SearchTime(shard::ShardApi& shard, TimeSearch search) {
   if (!shard.Post(std::move(call))) search.done(std::nullopt);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -15,7 +15,7 @@
 #include "service/shard/api/client_calls.h"
 #include "service/shard/api/shard_api.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 struct TimeSearch {
   PartitionId partition;
@@ -31,4 +31,4 @@ struct TimeSearch {
 
 void SearchTime(shard::ShardApi& shard, TimeSearch search);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -8,7 +8,7 @@
 #include "base/plant.h"
 #include "service/frontend/routing/partition_lookup.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 std::optional<CallError> CheckTopicId(const CallOptions& options,
                                       const controller::TopicView& topic,
@@ -61,4 +61,4 @@ void ResolveTopic(ClientParts& parts, const CallOptions& options, const std::str
                });
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

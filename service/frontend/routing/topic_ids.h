@@ -30,7 +30,7 @@
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 template <typename Message, typename = void>
 struct HasTopicId : std::false_type {};
@@ -90,4 +90,4 @@ std::optional<CallError> CheckTopicId(const CallOptions& options,
                                       const controller::TopicView& topic,
                                       std::optional<TopicId> wanted);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -15,7 +15,7 @@
 #include "service/frontend/write/append_result.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 class AppendFlow : public RoutedCall {
@@ -141,4 +141,4 @@ void StartAppend(ClientParts& parts, const AppendEntry& entry, const CallOptions
   std::make_shared<AppendFlow>(parts, entry, options, std::move(forwarder), std::move(done))->Run();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

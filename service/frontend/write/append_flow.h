@@ -26,7 +26,7 @@
 #include "service/frontend/routing/entry_forwarder.h"
 #include "service/frontend/write/append_request.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // Has one of `committed`, `refused` and `unknown`, and no other field.
 using AppendOutcome = v1::AppendBatchResponse::Partition;
@@ -40,4 +40,4 @@ using AppendFlowDone = std::function<void(const AppendOutcome&)>;
 void StartAppend(ClientParts& parts, const AppendEntry& entry, const CallOptions& options,
                  std::shared_ptr<AppendForwarder> forwarder, AppendFlowDone done);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

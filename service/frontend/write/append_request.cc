@@ -15,7 +15,7 @@
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/topic_ids.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 std::optional<CallError> CheckProducer(const v1::ProducerStamp& producer, size_t records) {
@@ -126,4 +126,4 @@ std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry,
   return draft;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -19,7 +19,7 @@
 #include "service/frontend/write/wire_records.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // Refers to the client's request, which lives as long as the call.
 struct AppendEntry {
@@ -60,4 +60,4 @@ std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry,
                                                   const FoundPartition& partition,
                                                   const ClientLimits& limits);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -9,7 +9,7 @@
 #include "service/frontend/routing/start_error.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // Somebody has to delete topics or to add disk space, which takes longer than milliseconds.
@@ -135,4 +135,4 @@ google::rpc::Status ErrorOf(const ClientParts& parts, const shard::AppendResult&
   return RefusalOf(parts, result).Refused().ToRpc();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

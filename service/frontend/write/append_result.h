@@ -14,10 +14,10 @@
 #include "service/frontend/routing/client_parts.h"
 #include "service/shard/api/client_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // `result` must not be kCommitted.
 google::rpc::Status ErrorOf(const ClientParts& parts, const shard::AppendResult& result,
                             bool deadline_passed);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

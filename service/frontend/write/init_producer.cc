@@ -17,7 +17,7 @@
 #include "service/rpc/call_error.h"
 #include "service/shard/api/shard_config.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using InitCall = ClientCall<v1::InitProducerRequest, v1::InitProducerResponse>;
@@ -207,4 +207,4 @@ void ServeAllocateProducerIds(
   Allocate(call.parts, call.request, call.options, call.Reply());
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -15,7 +15,7 @@
 #include "quorum/v1/log.pb.h"
 #include "service/frontend/routing/client_service.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 void ServeInitProducer(const ClientCall<v1::InitProducerRequest, v1::InitProducerResponse>& call);
 
@@ -28,4 +28,4 @@ void StockProducerIds(ClientParts& parts);
 void ServeAllocateProducerIds(
     const ClientCall<v1::AllocateProducerIdsRequest, v1::AllocateProducerIdsResponse>& call);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -10,7 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 std::variant<uint64_t, CallError> RestoreChecks::Add(const FoundPartition& partition,
                                                      const ImageId& image, uint64_t position,
@@ -79,4 +79,4 @@ void RestoreChecks::Keep(PartitionId partition, std::unique_ptr<Check> check) {
   }
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

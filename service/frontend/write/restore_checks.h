@@ -26,7 +26,7 @@
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class RestoreChecks {
  public:
@@ -70,4 +70,4 @@ class RestoreChecks {
   uint64_t uses_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -9,7 +9,7 @@
 #include "base/text/base64_names.h"
 #include "base/text/shown.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // People do not type more records than this.
@@ -79,4 +79,4 @@ std::optional<std::string> WarnOfUnencodedText(
                       "The metadata quorum-bytes: base64 turns this warning off");
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

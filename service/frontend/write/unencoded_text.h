@@ -19,7 +19,7 @@
 #include "quorum/v1/log.pb.h"
 #include "service/rpc/server_call.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // True for bytes that are not UTF-8 and whose base64 looks like a word, a number or a name.
 bool LooksUnencoded(absl::string_view bytes);
@@ -46,4 +46,4 @@ bool WantsWarnings(const ServerCall& context);
 std::optional<std::string> WarnOfUnencodedText(
     const google::protobuf::RepeatedPtrField<v1::Record>& records);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -12,7 +12,7 @@
 #include "service/frontend/routing/start_error.h"
 #include "service/frontend/routing/topic_ids.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 namespace {
 
@@ -142,4 +142,4 @@ void UploadPiece(ClientParts& parts, RestoreChecks& checks, const CallOptions& o
   std::make_shared<PieceUpload>(parts, checks, options, std::move(piece), std::move(done))->Start();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -17,7 +17,7 @@
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/write/restore_checks.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // The response is valid only if the status is OK.
 using PieceDone = std::function<void(const grpc::Status&, const v1::UploadSnapshotResponse&)>;
@@ -27,4 +27,4 @@ using PieceDone = std::function<void(const grpc::Status&, const v1::UploadSnapsh
 void UploadPiece(ClientParts& parts, RestoreChecks& checks, const CallOptions& options,
                  v1::UploadSnapshotRequest piece, PieceDone done);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

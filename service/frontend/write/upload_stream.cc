@@ -17,7 +17,7 @@
 #include "service/frontend/write/upload_piece.h"
 #include "service/rpc/messages.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 namespace {
 
@@ -273,4 +273,4 @@ void ServeUpload(ClientParts& parts, RestoreChecks& checks, ServerCall& context,
   std::make_shared<UploadStream>(parts, checks, context, reader)->Start();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

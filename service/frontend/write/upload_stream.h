@@ -19,7 +19,7 @@
 #include "service/rpc/dispatch/request_reader.h"
 #include "service/rpc/server_call.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // The most data in one message.
 inline constexpr size_t kUploadPieceBytesMax = size_t{1} << 20;
@@ -28,4 +28,4 @@ inline constexpr size_t kUploadPieceBytesMax = size_t{1} << 20;
 void ServeUpload(ClientParts& parts, RestoreChecks& checks, ServerCall& context,
                  const RequestReader& reader);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -7,7 +7,7 @@
 #include "base/wire.h"
 #include "service/rpc/dispatch/wire_reader.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr WireRecords::Numbers kInAppend{v1::AppendRequest::kRecordsFieldNumber,
@@ -214,4 +214,4 @@ CallError RecordsTooLarge(const std::string& what, size_t limit, size_t size) {
       .Refused();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

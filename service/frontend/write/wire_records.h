@@ -24,7 +24,7 @@
 #include "service/rpc/call_error.h"
 #include "service/rpc/dispatch/request_reader.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // The `records` and `text_records` of one batch. Refers to the bytes of the request.
 class WireRecords {
@@ -70,4 +70,4 @@ std::optional<CallError> ParseAppend(const RequestReader& reader, absl::string_v
 // The error for a record or a batch of `size` bytes. `what` says which of the two.
 CallError RecordsTooLarge(const std::string& what, size_t limit, size_t size);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -20,7 +20,7 @@ namespace quorum::v1 {
 class DescribeCallerResponse;
 }  // namespace quorum::v1
 
-namespace quorum::transport {
+namespace quorum {
 
 class Caller {
  public:
@@ -66,4 +66,4 @@ inline absl::string_view PrincipalOf(const Caller* caller) {
   return caller == nullptr ? absl::string_view() : caller->principal();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -11,7 +11,7 @@
 #include "base/mutex.h"
 #include "service/rpc/wire_limits.h"
 
-namespace quorum::transport {
+namespace quorum {
 namespace {
 
 // The memory that gRPC uses for a call whose message has not been asked for: the first bytes of the
@@ -363,4 +363,4 @@ void ReadRequest(ServerCall& call, std::function<void(grpc::ByteBuffer* wire)> s
 }
 // NOLINTEND(clang-analyzer-cplusplus.NewDeleteLeaks)
 
-}  // namespace quorum::transport
+}  // namespace quorum

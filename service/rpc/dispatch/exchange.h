@@ -36,7 +36,7 @@
 #include "service/rpc/scheduler.h"
 #include "service/rpc/server_call.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 class UnaryResponder {
  public:
@@ -83,4 +83,4 @@ void ServeExchanges(ServerCall& call, const RequestReader& reader, const Exchang
 // that has been cancelled.
 void ReadRequest(ServerCall& call, std::function<void(grpc::ByteBuffer* wire)> serve);
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -13,7 +13,7 @@
 #include "service/rpc/dispatch/request_parser.h"
 #include "service/rpc/messages.h"
 
-namespace quorum::transport {
+namespace quorum {
 namespace {
 
 // Takes both formats of gRPC, gzip and deflate.
@@ -62,4 +62,4 @@ std::optional<CallError> FlatMessage::Take(grpc::ByteBuffer* message, size_t pla
   return std::nullopt;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

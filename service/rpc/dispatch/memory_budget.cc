@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 
-namespace quorum::transport {
+namespace quorum {
 namespace {
 
 constexpr Duration kRetryMin = std::chrono::milliseconds(100);
@@ -193,4 +193,4 @@ void MemoryBudget::EndSlow(MonoTime since) {
   for (const std::function<void()>& end : slow) end();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

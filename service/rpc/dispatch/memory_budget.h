@@ -38,7 +38,7 @@
 #include "base/mutex.h"
 #include "base/time.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 enum class MemoryUse : size_t { kRequests, kUnread, kRecords };
 inline constexpr size_t kMemoryUses = 3;
@@ -153,4 +153,4 @@ class MemoryBudget {
   std::map<uint64_t, Lingering> idle_ ABSL_GUARDED_BY(mutex_);
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

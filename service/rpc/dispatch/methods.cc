@@ -7,7 +7,7 @@
 #include "absl/strings/match.h"
 #include "base/check.h"
 
-namespace quorum::transport {
+namespace quorum {
 namespace {
 
 // A request with one short name. Each client may keep such a call open, so the budget is small.
@@ -232,4 +232,4 @@ bool IsForClients(absl::string_view service) {
          service != "quorum.v1.ObserverService" && service != "quorum.v1.NodeService";
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -12,7 +12,7 @@
 #include "absl/strings/string_view.h"
 #include "service/rpc/dispatch/rights.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 // The memory that one request may take.
 struct RequestBudget {
@@ -50,4 +50,4 @@ std::vector<std::string> ServiceNames();
 // Whether the service is one of ours, and clients call it. The others are for nodes, or gRPC's own.
 bool IsForClients(absl::string_view service);
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -5,7 +5,7 @@
 
 #include "service/rpc/dispatch/wire_reader.h"
 
-namespace quorum::transport {
+namespace quorum {
 namespace {
 
 using google::protobuf::FieldDescriptor;
@@ -130,4 +130,4 @@ std::optional<ParsedSize::Estimate> ParsedSize::Of(absl::string_view wire, size_
   return sum;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -23,7 +23,7 @@
 
 #include "absl/strings/string_view.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 class ParsedSize {
  public:
@@ -66,4 +66,4 @@ class ParsedSize {
   const Shape* const root_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

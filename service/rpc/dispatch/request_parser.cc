@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 
-namespace quorum::transport {
+namespace quorum {
 namespace {
 
 // One part of `memory_max` is for the bytes on the wire, which take a quarter of the least
@@ -50,4 +50,4 @@ CallError RequestParser::TooMuchMemory(int field_number) const {
   return error;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -20,7 +20,7 @@
 #include "service/rpc/dispatch/parsed_size.h"
 #include "service/rpc/wire_limits.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 // A request is in memory up to three times, for example parsed, encoded for the log, and in its
 // finished record batch.
@@ -67,4 +67,4 @@ class RequestParser {
   const ParsedSize size_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

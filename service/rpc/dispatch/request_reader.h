@@ -17,7 +17,7 @@
 #include "service/rpc/dispatch/caller.h"
 #include "service/rpc/dispatch/request_parser.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 class RequestReader {
  public:
@@ -57,4 +57,4 @@ class RequestReader {
   Caller* const caller_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -12,7 +12,7 @@
 
 #pragma once
 
-namespace quorum::transport {
+namespace quorum {
 
 enum class Right {
   kNothing,
@@ -109,4 +109,4 @@ struct Rights {
 
 constexpr Rights Needs(Right right) { return Rights{right}; }
 
-}  // namespace quorum::transport
+}  // namespace quorum

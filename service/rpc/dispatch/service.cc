@@ -3,7 +3,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 const RequestParser& Service::ParserFor(const char* name,
                                         const google::protobuf::Descriptor& request) {
@@ -44,4 +44,4 @@ void Service::WrapHandlers(const std::function<Handler(const Method&, Handler)>&
   for (auto& [path, handler] : handlers_) handler = wrap(MethodAt(path), std::move(handler));
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum

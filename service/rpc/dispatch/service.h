@@ -42,7 +42,7 @@
 #include "service/rpc/messages.h"
 #include "service/rpc/server_call.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 // The --memory-max of a service that is not told the real one.
 inline constexpr size_t kMemoryMaxDefault = size_t{1} << 30;
@@ -215,4 +215,4 @@ class Service {
   Handlers handlers_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -14,7 +14,7 @@
 
 #include "absl/strings/string_view.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 // The values are those of the encoding.
 enum class WireType : uint8_t {
@@ -117,4 +117,4 @@ class WireReader {
   bool malformed_ = false;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

@@ -429,9 +429,9 @@ constexpr char kFlagsHeading[] =
 }  // namespace
 
 std::vector<Flag> TlsFlags(Flags* flags) {
-  using transport::AccessMode;
-  using transport::TlsMode;
-  transport::SecurityConfig& security = flags->security;
+  using AccessMode;
+  using TlsMode;
+  SecurityConfig& security = flags->security;
   return {
       TextFlag("peer_listen_address", &security.peer_listen_address, IsListenAddressOrEmpty,
                "[stable] HOST:PORT of the port for other nodes. Required with --tls-dir. "

@@ -29,7 +29,7 @@ struct Flags {
 
   // The other verbs take the data directory, the cluster and the node from here too.
   ServeConfig serve;
-  transport::SecurityConfig security;
+  SecurityConfig security;
   storage::FormatRequest request;
   DumpConfig dump;
 

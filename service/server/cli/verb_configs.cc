@@ -44,8 +44,6 @@
 namespace quorum::server {
 namespace {
 
-using transport::AccessMode;
-using transport::SecurityConfig;
 
 FatalError Missing(const char* flag) {
   return ConfigError(kBadFlag, absl::StrCat(flag, " is required."));

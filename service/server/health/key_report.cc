@@ -8,13 +8,13 @@
 namespace quorum::server {
 namespace {
 
-v1::TopicKeyUsage::LimitKind ReportedLimit(transport::KeyLimit::Kind kind) {
+v1::TopicKeyUsage::LimitKind ReportedLimit(KeyLimit::Kind kind) {
   switch (kind) {
-    case transport::KeyLimit::Kind::kTableMemory:
+    case KeyLimit::Kind::kTableMemory:
       return v1::TopicKeyUsage::LIMIT_KIND_TABLE_MEMORY;
-    case transport::KeyLimit::Kind::kPartitionLeases:
+    case KeyLimit::Kind::kPartitionLeases:
       return v1::TopicKeyUsage::LIMIT_KIND_PARTITION_LEASES;
-    case transport::KeyLimit::Kind::kNodeLeases:
+    case KeyLimit::Kind::kNodeLeases:
       return v1::TopicKeyUsage::LIMIT_KIND_NODE_LEASES;
   }
   return v1::TopicKeyUsage::LIMIT_KIND_UNSPECIFIED;
@@ -22,7 +22,7 @@ v1::TopicKeyUsage::LimitKind ReportedLimit(transport::KeyLimit::Kind kind) {
 
 }  // namespace
 
-void KeyTotals::Add(const transport::TopicKeyStats& topic) {
+void KeyTotals::Add(const TopicKeyStats& topic) {
   for (const auto& partition : topic.partitions) {
     keys += partition.keys;
     bytes += partition.bytes;
@@ -32,26 +32,26 @@ void KeyTotals::Add(const transport::TopicKeyStats& topic) {
   ratio = std::max(ratio, topic.nearest_limit.ratio());
 }
 
-std::vector<const transport::TopicKeyStats*> RankKeyTopics(const transport::KeyStats& keys) {
-  const auto rank = [](const transport::TopicKeyStats* topic) {
+std::vector<const TopicKeyStats*> RankKeyTopics(const KeyStats& keys) {
+  const auto rank = [](const TopicKeyStats* topic) {
     KeyTotals totals;
     totals.Add(*topic);
     const bool too_large = std::any_of(topic->partitions.begin(), topic->partitions.end(),
                                        [](const auto& partition) { return partition.too_large; });
     return std::make_tuple(too_large, totals.ratio, totals.bytes);
   };
-  std::vector<const transport::TopicKeyStats*> ranked;
+  std::vector<const TopicKeyStats*> ranked;
   ranked.reserve(keys.topics.size());
-  for (const transport::TopicKeyStats& topic : keys.topics) ranked.push_back(&topic);
+  for (const TopicKeyStats& topic : keys.topics) ranked.push_back(&topic);
   std::stable_sort(ranked.begin(), ranked.end(),
                    [&rank](const auto* a, const auto* b) { return rank(a) > rank(b); });
   return ranked;
 }
 
-std::vector<KeyTotals> KeyTotalsByTopic(const transport::KeyStats& keys, size_t topics_max) {
+std::vector<KeyTotals> KeyTotalsByTopic(const KeyStats& keys, size_t topics_max) {
   std::vector<KeyTotals> rows;
   KeyTotals others{NodeMeters::kOthers};
-  for (const transport::TopicKeyStats* topic : RankKeyTopics(keys)) {
+  for (const TopicKeyStats* topic : RankKeyTopics(keys)) {
     // The tables of a deleted topic may outlive it, and Prometheus refuses a repeated series.
     const auto is_namesake = [topic](const KeyTotals& row) { return row.name == topic->name; };
     const bool named =
@@ -62,8 +62,8 @@ std::vector<KeyTotals> KeyTotalsByTopic(const transport::KeyStats& keys, size_t 
   return rows;
 }
 
-void ReportTopicKeys(const transport::TopicKeyStats& topic, const ReplicaKey& self,
-                     const transport::LeaderHints& hints, v1::TopicKeyUsage* usage) {
+void ReportTopicKeys(const TopicKeyStats& topic, const ReplicaKey& self,
+                     const LeaderHints& hints, v1::TopicKeyUsage* usage) {
   usage->set_topic(topic.name);
   usage->set_topic_id(topic.id.value());
   usage->set_node_id(self.id.value());
@@ -77,7 +77,7 @@ void ReportTopicKeys(const transport::TopicKeyStats& topic, const ReplicaKey& se
     partition->set_too_large(from.too_large);
     partition->set_leading(hints.Find(PartitionId{topic.id, from.index}).leader == self);
   }
-  const transport::KeyLimit& nearest = topic.nearest_limit;
+  const KeyLimit& nearest = topic.nearest_limit;
   v1::TopicKeyUsage::Limit* limit = usage->mutable_nearest_limit();
   limit->set_kind(ReportedLimit(nearest.kind));
   limit->set_used_bytes(nearest.used_bytes);

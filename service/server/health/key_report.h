@@ -17,10 +17,10 @@
 namespace quorum::server {
 
 // The topics nearest to a limit first, and among equals the largest.
-std::vector<const transport::TopicKeyStats*> RankKeyTopics(const transport::KeyStats& keys);
+std::vector<const TopicKeyStats*> RankKeyTopics(const KeyStats& keys);
 
 struct KeyTotals {
-  void Add(const transport::TopicKeyStats& topic);
+  void Add(const TopicKeyStats& topic);
 
   std::string name;
   uint64_t keys = 0;
@@ -32,9 +32,9 @@ struct KeyTotals {
 };
 
 // One row for each of the first `topics_max` ranked topics, and a last one for all others.
-std::vector<KeyTotals> KeyTotalsByTopic(const transport::KeyStats& keys, size_t topics_max);
+std::vector<KeyTotals> KeyTotalsByTopic(const KeyStats& keys, size_t topics_max);
 
-void ReportTopicKeys(const transport::TopicKeyStats& topic, const ReplicaKey& self,
-                     const transport::LeaderHints& hints, v1::TopicKeyUsage* usage);
+void ReportTopicKeys(const TopicKeyStats& topic, const ReplicaKey& self,
+                     const LeaderHints& hints, v1::TopicKeyUsage* usage);
 
 }  // namespace quorum::server

@@ -178,7 +178,7 @@ void AddLatencies(const NodeStats& stats, Page* page) {
   }
 }
 
-void AddKeys(const transport::KeyStats& keys, Page* page) {
+void AddKeys(const KeyStats& keys, Page* page) {
   page->Gauge("quorum_key_tables", "Partitions whose keys this node has in memory.");
   page->Row(keys.tables);
   page->Gauge("quorum_key_table_bytes", "Memory of this node's key tables.");
@@ -445,7 +445,7 @@ void AddState(const NodeStats& stats, Page* page) {
   page->Row(1.0, std::move(labels));
 }
 
-void AddLead(const transport::LeadStats& lead, Page* page) {
+void AddLead(const LeadStats& lead, Page* page) {
   page->Gauge("quorum_lead_streams",
               "Open streams of members and watchers, relayed ones included. "
               "These count on both nodes.");

@@ -59,8 +59,8 @@ struct NodeStats {
   std::vector<transport::MethodReading> calls;
   // The open tails of all TailMany streams.
   uint64_t many_tails = 0;
-  transport::LeadStats lead;
-  transport::KeyStats keys;
+  LeadStats lead;
+  KeyStats keys;
   // So many topics of `keys` get series of their own.
   size_t key_topics_max = 0;
   // See HealthWatch::reachable.

@@ -159,10 +159,10 @@ bool NodeHealth::Update(const HealthInputs& inputs) {
   Say("readiness", ready_);
   Say("connected", connected_);
   Say("stoppable", stoppable_);
-  static const auto* const services = new std::vector<std::string>(transport::ServiceNames());
+  static const auto* const services = new std::vector<std::string>(ServiceNames());
   for (const std::string& service : *services) {
     if (!absl::StartsWith(service, "grpc."))
-      Say(service, transport::IsForClients(service) ? serves : live_.load());
+      Say(service, IsForClients(service) ? serves : live_.load());
   }
   serves_ = serves;
   return became_ready;

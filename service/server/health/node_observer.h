@@ -41,10 +41,10 @@ class NodeObserver : public shard::ShardObserver {
     // Returns the name of a topic. Called on the shard's thread.
     std::function<std::string(TopicId)> topic_name;
     // The place where others look up the leader. May be null, as may the trace.
-    transport::LeaderHints* hints = nullptr;
+    LeaderHints* hints = nullptr;
     TraceFile* trace = nullptr;
     // Gets the suspicions. May be null.
-    transport::PeerLiveness* liveness = nullptr;
+    PeerLiveness* liveness = nullptr;
     // True if the catalog lists the directory. Called on the shard's thread.
     std::function<bool(const ReplicaKey&)> is_member = [](const ReplicaKey&) { return false; };
     // See raft::TraceEvent::deposed. Called on the shard's thread.

@@ -55,14 +55,14 @@ bool HasOpenUnaryCall(const std::vector<transport::MethodReading>& calls) {
   });
 }
 
-transport::Receiver ReceiverOf(const Front::Parts& parts) {
-  return transport::Receiver{parts.node.cluster_id, parts.node.key(), parts.node.lanes,
+Receiver ReceiverOf(const Front::Parts& parts) {
+  return Receiver{parts.node.cluster_id, parts.node.key(), parts.node.lanes,
                              &parts.founding};
 }
 
-std::unique_ptr<transport::ConnectionAges> AgesOf(const Front::Parts& parts) {
+std::unique_ptr<ConnectionAges> AgesOf(const Front::Parts& parts) {
   if (parts.security == nullptr) return nullptr;
-  return std::make_unique<transport::ConnectionAges>(parts.clock,
+  return std::make_unique<ConnectionAges>(parts.clock,
                                                      parts.security->config().connection_age);
 }
 
@@ -74,7 +74,7 @@ StopNotice::Stage StageOf(v1::SetStopNoticeRequest::Stage stage) {
 
 std::vector<std::string> MethodPaths() {
   std::vector<std::string> paths;
-  for (const transport::Method& method : transport::AllMethods()) paths.emplace_back(method.path);
+  for (const Method& method : AllMethods()) paths.emplace_back(method.path);
   return paths;
 }
 
@@ -83,7 +83,7 @@ std::vector<std::string> MethodPaths() {
 std::shared_ptr<transport::Authorizer> MakeAuthorizer(const Front::Parts& parts) {
   NodeSecurity* const security = parts.security;
   if (security == nullptr) return nullptr;
-  const transport::SecurityConfig& config = security->config();
+  const SecurityConfig& config = security->config();
   auto authorizer = std::make_shared<transport::Authorizer>(
       transport::AuthorizerParts{config, parts.node.node, parts.catalog.Access(), parts.clock,
                                  [security] { return security->Validities(); }, LogAuditLine});
@@ -114,7 +114,7 @@ void AddCounts(const transport::Authorizer& authorizer, CredentialStats* stats) 
 }
 
 // Names up to `count` tenants of each partition.
-void ReportTenants(const transport::KeyService& keys, size_t count, v1::TopicKeyUsage* usage) {
+void ReportTenants(const frontend::KeyService& keys, size_t count, v1::TopicKeyUsage* usage) {
   for (v1::TopicKeyUsage::Partition& partition : *usage->mutable_partitions()) {
     const auto largest = keys.LargestTenants({TopicId(usage->topic_id()), partition.partition()});
     for (size_t i = 0; i < std::min(count, largest.size()); ++i) {
@@ -158,19 +158,19 @@ Front::Front(const ServeConfig& config, const Parts& parts)
       admin_service_(client_parts_),
       health_service_(NodeHealth::Names()),
       calls_(parts.clock, MethodPaths()),
-      reflection_v1_(transport::ServiceNames()),
-      reflection_v1alpha_(transport::ServiceNames()),
+      reflection_v1_(ServiceNames()),
+      reflection_v1alpha_(ServiceNames()),
       security_(parts.security),
       authorizer_(MakeAuthorizer(parts)) {
   admin_service_.AddDescribeNode(
-      [this, config, stats = parts.stats](const transport::AdminService::NodeCall& call) {
+      [this, config, stats = parts.stats](const frontend::AdminService::NodeCall& call) {
         *call.response = Describe(config, AddStats(stats()), call.request.with_details());
         if (!call.request.with_large_probes()) return call.Finish(grpc::Status::OK);
         large_probes_.Run(call.response, [call] { call.Finish(grpc::Status::OK); });
       });
   admin_service_.SetKeyReport([this](v1::TopicKeyUsage* usage) {
-    const transport::KeyStats keys = key_service_.stats();
-    for (const transport::TopicKeyStats& topic : keys.topics) {
+    const KeyStats keys = key_service_.stats();
+    for (const TopicKeyStats& topic : keys.topics) {
       if (topic.id != TopicId(usage->topic_id())) continue;
       ReportTopicKeys(topic, client_parts_.self.self, client_parts_.hints, usage);
       ReportTenants(key_service_, /*count=*/SIZE_MAX, usage);
@@ -182,10 +182,10 @@ Front::Front(const ServeConfig& config, const Parts& parts)
   if (config.kube_keys.has_value()) {
     kube_keys_ = std::make_unique<KubeKeys>(*config.kube_keys, authorizer_->state());
   }
-  for (transport::Service* service : Services()) authorizer_->Guard(*service);
+  for (Service* service : Services()) authorizer_->Guard(*service);
 }
 
-std::vector<transport::Service*> Front::Services() {
+std::vector<Service*> Front::Services() {
   return {&voter_service_,   &observer_service_, &node_service_,      &binding_service_,
           &log_service_,     &key_service_,      &commit_service_,    &history_service_,
           &turn_service_,    &lead_service_,     &admin_service_,     &health_service_,
@@ -202,16 +202,16 @@ FatalOr<std::unique_ptr<transport::GrpcServer>> Front::Listen(
 NodeStats Front::AddStats(NodeStats stats) const {
   stats.errors = errors_.Counts();
   for (size_t i = 0; i < kThrottleCauses; ++i) {
-    stats.throttled[i] = transport::ThrottledCount(static_cast<ThrottleCause>(i));
+    stats.throttled[i] = ThrottledCount(static_cast<ThrottleCause>(i));
   }
   stats.calls = calls_.Read();
   stats.lead = lead_service_.stats();
   stats.keys = key_service_.stats();
   stats.many_tails = client_parts_.many_tails.load();
-  const transport::MemoryBudget& memory = client_parts_.memory;
-  for (size_t i = 0; i < transport::kMemoryUses; ++i) {
-    const auto use = static_cast<transport::MemoryUse>(i);
-    stats.memory.push_back({transport::Name(use), memory.Held(use), memory.ShareOf(use)});
+  const MemoryBudget& memory = client_parts_.memory;
+  for (size_t i = 0; i < kMemoryUses; ++i) {
+    const auto use = static_cast<MemoryUse>(i);
+    stats.memory.push_back({Name(use), memory.Held(use), memory.ShareOf(use)});
   }
   if (authorizer_ == nullptr) return stats;
   CredentialStats& credentials = stats.credentials.emplace(security_->Stats());
@@ -225,7 +225,7 @@ v1::DescribeNodeResponse Front::Describe(const ServeConfig& config, const NodeSt
                                          bool with_details) const {
   v1::DescribeNodeResponse report = NodeReport(stats);
   report.set_rack(config.controller.rack);
-  for (const transport::TopicKeyStats* topic : RankKeyTopics(stats.keys)) {
+  for (const TopicKeyStats* topic : RankKeyTopics(stats.keys)) {
     if (report.key_tables().topics_size() == kReportedKeyTopicsMax) break;
     v1::TopicKeyUsage* usage = report.mutable_key_tables()->add_topics();
     ReportTopicKeys(*topic, stats.self, client_parts_.hints, usage);
@@ -249,15 +249,15 @@ std::optional<FatalError> Front::Start(const ServeConfig& config) {
   if (security_ != nullptr) {
     transport::GrpcServerOptions peer = options;
     peer.address = security_->config().peer_listen_address;
-    peer.secured.emplace(transport::SecuredPort{transport::Port::kPeer, security_->config(),
+    peer.secured.emplace(transport::SecuredPort{Port::kPeer, security_->config(),
                                                 security_->peer_port()});
     ASSIGN_OR_RETURN(peer_server_, Listen(peer));
     options.ages = ages_.get();
-    options.secured.emplace(transport::SecuredPort{transport::Port::kClient, security_->config(),
+    options.secured.emplace(transport::SecuredPort{Port::kClient, security_->config(),
                                                    security_->client_port()});
   }
   ASSIGN_OR_RETURN(server_, Listen(options));
-  transport::StockProducerIds(client_parts_);
+  frontend::StockProducerIds(client_parts_);
   key_service_.Start();
   return std::nullopt;
 }

@@ -59,9 +59,9 @@ class Front {
     shard::ShardDirectory& shards;
     const controller::CatalogView& catalog;
     controller::ControllerApi& controller;
-    transport::LeaderHints& hints;
+    LeaderHints& hints;
     transport::PeerChannels& channels;
-    transport::Founding& founding;
+    Founding& founding;
     transport::VoterMarginBoard& margins;
     StopNotice& stop_notice;
     const Clock& clock;
@@ -94,7 +94,7 @@ class Front {
   void Shutdown(Duration grace);
 
  private:
-  std::vector<transport::Service*> Services();
+  std::vector<Service*> Services();
   FatalOr<std::unique_ptr<transport::GrpcServer>> Listen(
       const transport::GrpcServerOptions& options);
   v1::DescribeNodeResponse Describe(const ServeConfig& config, const NodeStats& stats,
@@ -105,21 +105,21 @@ class Front {
   transport::ErrorCounts errors_;
   transport::GrpcPeers peers_;
   LargeProbes large_probes_;
-  transport::ClientParts client_parts_;
+  frontend::ClientParts client_parts_;
   transport::VoterService voter_service_;
   transport::ObserverService observer_service_;
   transport::NodeService node_service_;
   transport::ForwardService forward_service_;
-  transport::BindingService binding_service_;
-  transport::LogService log_service_;
-  transport::KeyService key_service_;
-  transport::CommitService commit_service_{key_service_};
-  transport::HistoryService history_service_{*log_service_.tables()};
-  transport::TurnService turn_service_{key_service_};
+  frontend::BindingService binding_service_;
+  frontend::LogService log_service_;
+  frontend::KeyService key_service_;
+  frontend::CommitService commit_service_{key_service_};
+  frontend::HistoryService history_service_{*log_service_.tables()};
+  frontend::TurnService turn_service_{key_service_};
   // Null without TLS.
-  const std::unique_ptr<transport::ConnectionAges> ages_;
-  transport::LeadService lead_service_;
-  transport::AdminService admin_service_;
+  const std::unique_ptr<ConnectionAges> ages_;
+  frontend::LeadService lead_service_;
+  frontend::AdminService admin_service_;
   transport::HealthService health_service_;
   transport::CallMeter calls_;
   transport::ReflectionV1 reflection_v1_;

@@ -22,7 +22,7 @@ namespace quorum::server {
 class LargeProbes {
  public:
   // Both outlive the object.
-  LargeProbes(const Clock& clock, const transport::AddressBook& addresses)
+  LargeProbes(const Clock& clock, const AddressBook& addresses)
       : clock_(clock), addresses_(addresses) {}
 
   // Sets `large_probe` for the reached peers of `report`, and then runs `done`. The open probes of
@@ -37,7 +37,7 @@ class LargeProbes {
   void Probe(v1::DescribeNodeResponse::Peer* peer, const std::shared_ptr<void>& run);
 
   const Clock& clock_;
-  const transport::AddressBook& addresses_;
+  const AddressBook& addresses_;
   std::atomic<int> open_{0};
   // The last member, because its destructor waits for the completions.
   transport::OutstandingCalls calls_;

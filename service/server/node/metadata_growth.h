@@ -13,8 +13,8 @@
 namespace quorum::server {
 
 inline void TellGrowth(const controller::CatalogView& catalog, const ReplicaKey& self,
-                       transport::Founding* founding) {
-  using Growth = transport::Founding::Growth;
+                       Founding* founding) {
+  using Growth = Founding::Growth;
   const auto metadata = catalog.FindTopic(kMetadataPartition.topic);
   const std::vector<ReplicaKey>& voters = metadata->partitions.front().assignment;
   if (voters.empty()) return;

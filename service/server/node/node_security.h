@@ -54,7 +54,7 @@ class NodeSecurity {
   // Polls the files once, and returns the time of the next poll.
   MonoTime Round();
 
-  const transport::SecurityConfig& config() const { return *serve_.security; }
+  const SecurityConfig& config() const { return *serve_.security; }
   const transport::PortCertificates& client_port() const { return client_port_; }
   const transport::PortCertificates& peer_port() const { return peer_port_; }
 

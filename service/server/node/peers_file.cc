@@ -80,7 +80,7 @@ void PeersFile::LoadPeers() {
 
 void PeersFile::Save() {
   if (founding_.stray() && !HasStrayFile()) {
-    const std::string text = absl::StrCat(transport::kStrayReason, "\n");
+    const std::string text = absl::StrCat(kStrayReason, "\n");
     if (const auto error = storage::ReplaceFile(data_dir_, kStrayName, text)) {
       LOG_FIRST_N(WARNING, 1) << "the next start will serve clients until the other cluster calls: "
                               << error->message;

@@ -29,8 +29,8 @@ namespace quorum::server {
 class PeersFile {
  public:
   // `founding` and `addresses` must outlive this object.
-  PeersFile(std::string data_dir, DirectoryId directory, transport::Founding& founding,
-            transport::AddressBook& addresses)
+  PeersFile(std::string data_dir, DirectoryId directory, Founding& founding,
+            AddressBook& addresses)
       : data_dir_(std::move(data_dir)),
         directory_(directory),
         founding_(founding),
@@ -47,8 +47,8 @@ class PeersFile {
 
   const std::string data_dir_;
   const DirectoryId directory_;
-  transport::Founding& founding_;
-  transport::AddressBook& addresses_;
+  Founding& founding_;
+  AddressBook& addresses_;
   // The content of the file.
   std::string stored_;
   bool failing_ = false;

@@ -125,8 +125,8 @@ struct Server::Node {
   KnownAddress own_address() const {
     return KnownAddress{self(), identity().incarnation, config.peer_address()};
   }
-  transport::Receiver receiver() {
-    return transport::Receiver{identity().cluster_id, self(), identity().lanes, &founding};
+  Receiver receiver() {
+    return Receiver{identity().cluster_id, self(), identity().lanes, &founding};
   }
 
   const ServeConfig config;
@@ -145,10 +145,10 @@ struct Server::Node {
   // The data directory held something of a cluster at the start. Constant once the shards run.
   bool met_cluster_before = false;
 
-  transport::Founding founding;
-  transport::AddressBook addresses;
+  Founding founding;
+  AddressBook addresses;
   transport::PeerChannels channels{addresses};
-  transport::LeaderHints hints;
+  LeaderHints hints;
   // Used only by files_thread, once that runs.
   std::optional<PeersFile> peers_file;
   std::unique_ptr<transport::GrpcPeerTransport> peers;
@@ -422,7 +422,7 @@ void Server::Node::UpdateHealth() {
   inputs.fenced = fenced.Look(*store_state.starts, now);
   inputs.catalog_failed = catalog_failed;
   if (inputs.caught_up) TellGrowth(controller->view(), self(), &founding);
-  if (founding.stray()) inputs.refusal = transport::kStrayReason;
+  if (founding.stray()) inputs.refusal = kStrayReason;
   const std::string stranger = founding.Fault();
   if (!stranger.empty()) inputs.faults.push_back(stranger);
   inputs.draining = draining;

@@ -57,7 +57,7 @@ struct ServeConfig {
   // False: only nodes are told that address, and clients keep the one that they have called.
   bool advertise_to_clients = true;
   // Absent without --tls-dir. With it, the two addresses above are those of the client port.
-  std::optional<transport::SecurityConfig> security;
+  std::optional<SecurityConfig> security;
   // Without `security`, the node may listen beyond loopback.
   bool insecure = false;
   // Only with `security`, whose members for JWTs are then empty.
@@ -76,7 +76,7 @@ struct ServeConfig {
   // `shard` are for the whole process; each shard gets its share.
   shard::ShardConfig shard;
   controller::ControllerConfig controller;
-  transport::ClientLimits limits;
+  frontend::ClientLimits limits;
   storage::ImageOptions images;
 
   // See GrpcServerOptions::grow_windows.

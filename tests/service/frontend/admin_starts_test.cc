@@ -14,7 +14,7 @@
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 namespace {
 
@@ -166,4 +166,4 @@ TEST_F(AdminStartsTest, ARefillGoesToTheNamedNodeAndEachVerdictHasItsStatus) {
 
 }  // namespace
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -16,7 +16,7 @@
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using controller::ControllerError;
@@ -422,4 +422,4 @@ TEST_F(DescribeClusterTest, ByTheNodeItselfWhenTheControllerIsGone) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

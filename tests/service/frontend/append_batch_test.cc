@@ -20,7 +20,7 @@
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using Entry = v1::AppendBatchResponse::Partition;
@@ -346,4 +346,4 @@ TEST_F(AppendBatchTest, AfterAnUnknownOutcomeARefusalOfAnEntryProvesNothing) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -13,7 +13,7 @@
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class AppendTest : public testing::Test {
  protected:
@@ -89,4 +89,4 @@ class AppendTest : public testing::Test {
   v1::AppendResponse response_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

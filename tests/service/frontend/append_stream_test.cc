@@ -16,7 +16,7 @@
 #include "service/rpc/dispatch/memory_budget.h"
 #include "tests/service/frontend/client_node.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // Requests may use 4 MiB. An idle stream holds 320 KiB, and a new call three times that.
@@ -184,4 +184,4 @@ TEST_F(AppendStreamTest, EachExecutedRequestIsAnswered) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

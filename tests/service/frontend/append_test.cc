@@ -17,7 +17,7 @@
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/append_fixture.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 TEST_F(AppendTest, ARefusalForLostFilesIsFinalOnlyAfterASecond) {
@@ -387,4 +387,4 @@ TEST_F(AppendTest, EachEntryOfABatchHasItsOwnOutcome) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -25,7 +25,7 @@
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 class BindingsTest : public testing::Test {
@@ -263,4 +263,4 @@ TEST_F(BindingsTest, RefusalsNameTheirReason) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

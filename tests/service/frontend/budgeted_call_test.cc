@@ -17,7 +17,7 @@
 #include "service/rpc/dispatch/memory_budget.h"
 #include "tests/service/frontend/client_node.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // Requests may use half of the 8 MiB, and a request uses three times its size.
@@ -151,4 +151,4 @@ TEST_F(BudgetedCallTest, BytesThatCannotBeParsedAreRefused) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

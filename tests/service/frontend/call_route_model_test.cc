@@ -17,7 +17,7 @@
 #include "base/prng.h"
 #include "service/frontend/routing/call_route.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr Duration kTimeout = std::chrono::seconds(5);
@@ -146,4 +146,4 @@ TEST(CallRouteModelTest, ThePlantedBugIsFound) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

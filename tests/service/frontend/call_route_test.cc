@@ -13,7 +13,7 @@
 #include "base/plant_testing.h"
 #include "base/prng.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using Step = CallRoute::Step;
@@ -243,4 +243,4 @@ TEST(CallRouteTest, RandomResultsKeepTheGuarantees) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 ClientNode::ClientNode(int32_t node, const ClientLimits& limits)
     : id(node),
@@ -71,4 +71,4 @@ shard::AppendResult NotLeaderResult(int32_t leader) {
   return result;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

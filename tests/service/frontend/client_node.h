@@ -28,7 +28,7 @@
 #include "service/transport/runtime/poller_scheduler.h"
 #include "tests/service/transport/common/fakes.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // Real time until the test stops it, with a fixed wall time. Timers still fire in real time, but no
 // deadline passes while the clock is stopped.
@@ -92,4 +92,4 @@ shard::AppendResult Committed(int64_t offset, int32_t leader);
 // The result of a replica that does not lead. It names the leader unless `leader` is 0.
 shard::AppendResult NotLeaderResult(int32_t leader);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -15,7 +15,7 @@
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using Outcome = shard::AppendResult::Outcome;
@@ -206,4 +206,4 @@ TEST_F(InitProducerTest, BadInputIsRefusedBeforeAnythingIsDone) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using ::testing::ElementsAre;
@@ -125,4 +125,4 @@ TEST_F(MemoryBudgetTest, SlowCallsAreEndedAndOthersAreNot) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -13,7 +13,7 @@
 #include "service/rpc/messages.h"
 #include "tests/service/frontend/client_node.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 class PeerCallsTest : public testing::Test {
@@ -127,4 +127,4 @@ TEST_F(PeerCallsTest, AnUploadIsNotStoredByAnotherClusterWithTheSameId) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

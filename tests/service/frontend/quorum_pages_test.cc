@@ -13,7 +13,7 @@
 #include "quorum/v1/admin.grpc.pb.h"
 #include "tests/service/frontend/client_node.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 class QuorumPagesTest : public testing::Test {
@@ -113,4 +113,4 @@ TEST_F(QuorumPagesTest, AWrongSizeOrTokenIsRefused) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

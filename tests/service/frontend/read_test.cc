@@ -15,7 +15,7 @@
 #include "tests/service/frontend/client_node.h"
 #include "tests/service/transport/common/random_messages.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // A fake replica, whose log has batches of two records.
@@ -567,4 +567,4 @@ TEST_F(ReadTest, TooManyOffsetsAtOnceAreRefused) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -15,7 +15,7 @@
 #include "service/frontend/read/tail_codec.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr Epoch kRestoredEpoch(1'009);
@@ -236,4 +236,4 @@ TEST_F(RestoredReadTest, PagingScansOnlyFromTheLastRememberedEntry) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

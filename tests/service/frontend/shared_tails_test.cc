@@ -11,7 +11,7 @@
 #include "tests/service/frontend/tail_world.h"
 #include "tests/service/transport/common/random_messages.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 class SharedTailsTest : public testing::Test {
@@ -264,4 +264,4 @@ TEST_F(SharedTailsTest, AFullMailboxEndsAllThatWaited) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

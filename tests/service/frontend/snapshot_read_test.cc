@@ -22,7 +22,7 @@
 #include "service/transport/runtime/poller_scheduler.h"
 #include "tests/service/frontend/client_node.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 namespace {
 
@@ -544,4 +544,4 @@ TEST_F(SnapshotReadTest, ACompactedTopicRefusesARecordWithoutKey) {
 
 }  // namespace
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -17,7 +17,7 @@
 #include "service/transport/runtime/poller_scheduler.h"
 #include "tests/service/frontend/client_node.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // A replica with one record at each offset below `exposed`. Node 2 leads.
@@ -185,4 +185,4 @@ TEST_F(StalledTailTest, StaleOkStays_AndIsToldWhenTheStallEnds) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

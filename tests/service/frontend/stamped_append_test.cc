@@ -17,7 +17,7 @@
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/append_fixture.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 shard::AppendResult RefusedFor(shard::AppendRefusal refusal) {
@@ -163,4 +163,4 @@ TEST_F(AppendTest, IfForwardingIsForbiddenNothingIsRepeated) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

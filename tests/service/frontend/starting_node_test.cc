@@ -15,7 +15,7 @@
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // More lookups than a call can make before its deadline.
@@ -151,4 +151,4 @@ TEST_F(StartingNodeTest, AMissingTopicIsUnknownOnceTheCatalogIsRead) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -8,7 +8,7 @@
 
 #include "tests/service/frontend/tail_world.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 class TailManyTest : public testing::Test {
@@ -130,4 +130,4 @@ TEST_F(TailManyTest, ABurstOfRelayedRecordsWaitsAtTheOtherNode) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

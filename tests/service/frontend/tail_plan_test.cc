@@ -14,7 +14,7 @@
 #include "quorum/v1/record.pb.h"
 #include "tests/service/transport/common/random_messages.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr PartitionId kPartition{TopicId(2), 0};
@@ -276,4 +276,4 @@ TEST(TailPlanTest, AMalformedRequestIsRefused) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

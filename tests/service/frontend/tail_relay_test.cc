@@ -10,7 +10,7 @@
 
 #include "tests/service/frontend/tail_world.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 class TailRelayTest : public testing::Test {
@@ -171,4 +171,4 @@ TEST_F(TailRelayTest, TheShutdownOfTheOtherNodeIsPassedOn) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

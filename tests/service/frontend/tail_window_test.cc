@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 class TailWindowTest : public testing::Test {
@@ -78,4 +78,4 @@ TEST_F(TailWindowTest, Lapse_TailsThatDoNotAnswer_MakeRoom) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

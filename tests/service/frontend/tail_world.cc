@@ -17,7 +17,7 @@
 #include "tests/service/frontend/client_node.h"
 #include "tests/service/transport/common/random_messages.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 std::string EndInWords(const google::rpc::Status& status) {
@@ -459,4 +459,4 @@ std::multiset<std::string> TailWorld::Relayed() const {
   return names;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -26,7 +26,7 @@
 #include "service/rpc/scheduler.h"
 #include "tests/service/transport/common/fakes.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class TailWorld;
 
@@ -145,4 +145,4 @@ v1::TailRequest TailAt(int64_t offset, uint32_t partition = 0);
 // The numbers from `first` up to, but not including, `end`.
 std::vector<int64_t> OffsetRange(int64_t first, int64_t end);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

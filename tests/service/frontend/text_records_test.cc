@@ -15,7 +15,7 @@
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr char kTyped[] = "\xb5\xeb\x2d";
@@ -162,4 +162,4 @@ TEST(TextRecordOfTest, BytesThatAreNoTextStayBytes) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -12,7 +12,7 @@
 #include "absl/strings/escaping.h"
 #include "base/prng.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // Returns the bytes that a tool makes of the text when it takes it for base64.
@@ -106,4 +106,4 @@ TEST(FindUnencodedTextTest, LongBatchesAreWrittenByPrograms) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -16,7 +16,7 @@
 #include "service/rpc/call_error.h"
 #include "tests/service/frontend/client_node.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using controller::ControllerError;
@@ -344,4 +344,4 @@ TEST_F(VoterChangesTest, ANodeIsDrainedOnlyWhenItMayVoteNowhere) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

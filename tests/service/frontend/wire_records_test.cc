@@ -11,7 +11,7 @@
 #include "quorum/v1/log.pb.h"
 #include "service/rpc/dispatch/methods.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 class WireRecordsTest : public testing::Test {
@@ -112,4 +112,4 @@ TEST_F(WireRecordsTest, HeadersAreNotDecodedBeyondTheSizeOfARecordOrOfTheMemory)
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -73,7 +73,7 @@ TEST(ReadDiscoveredTest, TheRespondersOwnAddressIsPreferredToTheOneThatWasAsked)
   response.mutable_responder()->set_node_id(1);
   response.mutable_responder()->set_directory_id(kFirst.ToBytes());
   AddBroker(1, kFirst, 7, "pod-1:7101", &response);
-  transport::AddressBook addresses;
+  AddressBook addresses;
   for (const KnownAddress& known : transport::ReadDiscovered(response, "service:7101").addresses) {
     addresses.Learn(known);
   }
@@ -123,14 +123,14 @@ TEST(FoundersInTest, OnlyTheFirstSetOfAWholeLogNamesThem) {
 }
 
 // Node 2. It names node 3 as the founder.
-class Peer : public transport::Service {
+class Peer : public Service {
  public:
   Peer() : Service("quorum.v1.ObserverService") {
     AddUnary("DiscoverBrokers", this, &Peer::DiscoverBrokers);
   }
 
   void DiscoverBrokers(
-      const transport::ServedCall<v1::DiscoverBrokersRequest, v1::DiscoverBrokersResponse>& call) {
+      const ServedCall<v1::DiscoverBrokersRequest, v1::DiscoverBrokersResponse>& call) {
     ++asked;
     call.response->mutable_responder()->set_node_id(2);
     call.response->mutable_responder()->set_directory_id(kSecond.ToBytes());
@@ -183,8 +183,8 @@ class DiscoveryTest : public testing::Test {
   FakeClock clock_;
   Peer peer_;
   std::unique_ptr<transport::GrpcServer> server_;
-  transport::AddressBook addresses_;
-  transport::Founding founding_;
+  AddressBook addresses_;
+  Founding founding_;
   std::atomic<int> wakes_{0};
   std::atomic<int> introductions_{0};
   std::vector<ReplicaKey> registered_ = {kSelf};
@@ -252,7 +252,7 @@ TEST_F(DiscoveryTest, ALeaderLearnsTheFoundersFromARegisteredNodeOnly) {
 class PeersFileTest : public testing::Test {
  protected:
   PeersFileTest() {
-    transport::Founding founding;
+    Founding founding;
     founding.Learn(Only(kOther));
     saved_.SetSelf({kSelf, Incarnation(1), "self:1"});
     saved_.Learn({kPeer, Incarnation(3), "older:1"});
@@ -262,9 +262,9 @@ class PeersFileTest : public testing::Test {
   }
 
   const std::string folder_ = testing::TempDir();
-  transport::AddressBook saved_;
-  transport::Founding founding_;
-  transport::AddressBook addresses_;
+  AddressBook saved_;
+  Founding founding_;
+  AddressBook addresses_;
 };
 
 TEST_F(PeersFileTest, KeepsTheFoundersAndTheOrderOfAddresses) {

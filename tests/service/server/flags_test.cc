@@ -229,7 +229,7 @@ TEST_F(FlagsTest, AFetchFitsIntoAMessageBetweenNodes) {
   constexpr int64_t kBatchBytesMax = 8 << 20;
   EXPECT_EQ(Serve({absl::StrCat("--batch-bytes-max=", kBatchBytesMax)}), "");
   EXPECT_NE(Serve({absl::StrCat("--batch-bytes-max=", kBatchBytesMax + 1)}), "");
-  constexpr int64_t kFits = transport::kPeerMessageBytesMax - kBatchBytesMax - (1 << 20);
+  constexpr int64_t kFits = kPeerMessageBytesMax - kBatchBytesMax - (1 << 20);
   EXPECT_EQ(Serve({absl::StrCat("--fetch-bytes-max=", kFits)}), "");
   EXPECT_EQ(Serve({absl::StrCat("--fetch-bytes-max=", kFits + 1)}), kBadFlag);
 }

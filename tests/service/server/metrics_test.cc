@@ -201,7 +201,7 @@ TEST_F(MetricsTest, AlarmsAndHoldersHaveARowEachAndTheSlowestScrubCounts) {
 
 TEST_F(MetricsTest, OnlyTheTopicsNearestToAKeyLimitAreNamed) {
   for (const uint64_t used : {1u, 3u, 2u}) {
-    transport::TopicKeyStats& topic = stats_.keys.topics.emplace_back();
+    TopicKeyStats& topic = stats_.keys.topics.emplace_back();
     topic.name = absl::StrCat("tenant", used);
     topic.partitions = {{0, 10, 100, 1, false}, {1, 20, 200, 2, false}};
     topic.watchers = 4;

@@ -63,7 +63,7 @@ class NodeObserverTest : public testing::Test {
 
   FakeClock clock_;
   ShardStats stats_;
-  transport::LeaderHints hints_;
+  LeaderHints hints_;
   std::unique_ptr<TraceFile> trace_;
   std::unique_ptr<NodeObserver> observer_;
 };

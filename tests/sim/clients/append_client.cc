@@ -20,18 +20,18 @@ shard::AppendResult ResultOfError(const google::rpc::Status& error, bool refused
   shard::AppendResult result;
   if (!refused) {
     result.outcome = shard::AppendResult::Outcome::kUnknown;
-  } else if (transport::HasReason(error, v1::ERROR_REASON_OFFSET_MISMATCH)) {
+  } else if (HasReason(error, v1::ERROR_REASON_OFFSET_MISMATCH)) {
     result.refusal = shard::AppendRefusal::kOffsetMismatch;
-    result.committed_end = Offset(transport::MetadataNumber(error, "log_end").value());
-  } else if (transport::HasReason(error, v1::ERROR_REASON_STORAGE_FULL)) {
+    result.committed_end = Offset(MetadataNumber(error, "log_end").value());
+  } else if (HasReason(error, v1::ERROR_REASON_STORAGE_FULL)) {
     result.refusal = shard::AppendRefusal::kStorageFull;
   }
   return result;
 }
 
 shard::AppendResult ResultOfStatus(const grpc::Status& status) {
-  const google::rpc::Status error = transport::RpcStatusOf(status);
-  return ResultOfError(error, transport::IsRefused(error));
+  const google::rpc::Status error = RpcStatusOf(status);
+  return ResultOfError(error, IsRefused(error));
 }
 
 template <typename Committed>
@@ -78,14 +78,14 @@ void AppendClient::Send(NodeId node, const Append& append, Done done) {
   const std::shared_ptr<SimChannel> channel = world_.calls.Dial(node);
   // The client outwaits the node, unless that is paused.
   const Duration timeout =
-      append.timeout + 2 * transport::kHopSlack + world_.options.raft.election_timeout;
+      append.timeout + 2 * kHopSlack + world_.options.raft.election_timeout;
   if (prng_.Chance(400'000)) {
     v1::AppendRequest request;
     request.set_topic(topic);
     request.set_topic_id(append.partition.topic.value());
-    transport::EncodeDuration(append.timeout, request.mutable_timeout());
+    EncodeDuration(append.timeout, request.mutable_timeout());
     Fill(append, &request);
-    return transport::CallUnary<v1::AppendResponse>(
+    return CallUnary<v1::AppendResponse>(
         *channel, "", request, timeout,
         [done = std::move(done)](const grpc::Status& status, const v1::AppendResponse& response) {
           done(status.ok() ? ResultOfCommitted(response) : ResultOfStatus(status));
@@ -95,11 +95,11 @@ void AppendClient::Send(NodeId node, const Append& append, Done done) {
   v1::AppendBatchRequest::Topic* entries = request.add_topics();
   entries->set_topic(topic);
   entries->set_topic_id(append.partition.topic.value());
-  transport::EncodeDuration(append.timeout, request.mutable_timeout());
+  EncodeDuration(append.timeout, request.mutable_timeout());
   Fill(append, entries->add_partitions());
   const std::string path = prng_.Chance(500'000) ? "/quorum.v1.LogService/AppendStream"
-                                                 : transport::PathOf<v1::AppendBatchRequest>();
-  channel->Call(path, "", transport::Serialized(request), timeout,
+                                                 : PathOf<v1::AppendBatchRequest>();
+  channel->Call(path, "", Serialized(request), timeout,
                 transport::Parsing<v1::AppendBatchResponse>(
                     [done = std::move(done)](const grpc::Status& status,
                                              const v1::AppendBatchResponse& response) {

@@ -45,9 +45,9 @@ void Getters::Send(NodeId node, PartitionId partition, const v1::GetRequest& req
   ++pending_;
   const Offset acknowledged =
       request.stale_ok() ? Offset(0) : world_.clients.AcknowledgedEnd(partition);
-  const Duration timeout = 2 * transport::kHopSlack +
+  const Duration timeout = 2 * kHopSlack +
                            prng_.Between(Duration(1), 4 * world_.options.raft.election_timeout);
-  transport::CallUnary<v1::GetResponse>(
+  CallUnary<v1::GetResponse>(
       *world_.calls.Dial(node), "", request, timeout,
       [this, partition, request, acknowledged, recoveries = recoveries_](
           const grpc::Status& status, const v1::GetResponse& response) {

@@ -86,13 +86,13 @@ void Growers::Probe(const controller::Topic& topic) {
   // A directory that has forgotten something may run a catalog of its own.
   if (node.forgetful()) return;
   ++probes_;
-  transport::CallUnary<v1::ListOffsetsResponse>(*world_.calls.Dial(node.id()), "", request,
+  CallUnary<v1::ListOffsetsResponse>(*world_.calls.Dial(node.id()), "", request,
                                                 4 * world_.options.raft.election_timeout, check);
 }
 
 bool DeniesPartition(const google::rpc::Status& error) {
-  return transport::HasReason(error, v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) &&
-         transport::MetadataNumber(error, "partition").has_value();
+  return HasReason(error, v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) &&
+         MetadataNumber(error, "partition").has_value();
 }
 
 }  // namespace quorum::sim

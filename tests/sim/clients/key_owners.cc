@@ -49,9 +49,9 @@ void KeyOwners::Call(const Request& request, Done done) {
   ++calls_;
   const NodeId node(static_cast<int32_t>(1 + prng_.Below(nodes_)));
   world_.tracer.Note(node, TextOf(request));
-  const Duration timeout = 2 * transport::kHopSlack +
+  const Duration timeout = 2 * kHopSlack +
                            prng_.Between(Duration(1), 8 * world_.options.raft.election_timeout);
-  transport::CallUnary<Response>(
+  CallUnary<Response>(
       *world_.calls.Dial(node), "", request, timeout,
       [this, node, done](const grpc::Status& status, const Response& response) {
         --calls_;
@@ -146,10 +146,10 @@ void KeyOwners::Attempt(const Owner& owner, Write write) {
 
 void KeyOwners::OnAttempt(Owner owner, Write write, const grpc::Status& status,
                           const v1::AppendResponse& response) {
-  const google::rpc::Status error = transport::RpcStatusOf(status);
-  write.in_doubt |= !status.ok() && !transport::IsRefused(error);
-  const bool refuses_all = transport::HasReason(error, v1::ERROR_REASON_FENCED_LEADER_EPOCH) &&
-                           transport::MetadataNumber(error, "log_end").has_value();
+  const google::rpc::Status error = RpcStatusOf(status);
+  write.in_doubt |= !status.ok() && !IsRefused(error);
+  const bool refuses_all = HasReason(error, v1::ERROR_REASON_FENCED_LEADER_EPOCH) &&
+                           MetadataNumber(error, "log_end").has_value();
   if (!status.ok() && write.in_doubt && !refuses_all) {
     // The attempt may still use up the next sequence number, so this owner writes nothing else.
     if (write.attempts < kOwnerAttemptsMax) return Attempt(owner, std::move(write));
@@ -162,7 +162,7 @@ void KeyOwners::OnAttempt(Owner owner, Write write, const grpc::Status& status,
     world_.statistics.Add(Counter::kWritesOfOwners);
     owner.stamp.set_base_sequence(owner.stamp.base_sequence() + 1);
   }
-  if (transport::HasReason(error, v1::ERROR_REASON_PRODUCER_FENCED) || prng_.Chance(100'000)) {
+  if (HasReason(error, v1::ERROR_REASON_PRODUCER_FENCED) || prng_.Chance(100'000)) {
     return Later([this] { Take(); });
   }
   Later([this, owner] { Read(owner); });

@@ -58,7 +58,7 @@ KeyUsers::KeyUsers(World* world, size_t nodes, Prng prng)
   for (int i = 0; i < world_.options.keys.users; ++i) Think();
   Poll();
   world_.calls.SetDelay([this](NodeId /*from*/, NodeId /*to*/, const std::string& path) {
-    const bool is_late = !abandons_ && path == transport::PathOf<v1::CommitRequest>() &&
+    const bool is_late = !abandons_ && path == PathOf<v1::CommitRequest>() &&
                          prng_.Chance(world_.options.keys.late_commit_ppm);
     return is_late ? prng_.Between(Duration::zero(), 4 * world_.options.raft.election_timeout)
                    : Duration::zero();
@@ -106,7 +106,7 @@ std::string KeyUsers::DrawKey(const controller::Topic& topic, std::optional<uint
 
 KeyUsers::Destination KeyUsers::DrawDestination() {
   return {NodeId(static_cast<int32_t>(1 + prng_.Below(nodes_))),
-          2 * transport::kHopSlack +
+          2 * kHopSlack +
               prng_.Between(Duration(1), 8 * world_.options.raft.election_timeout)};
 }
 
@@ -115,7 +115,7 @@ void KeyUsers::Call(const Destination& to, const Request& request, Done done) {
   ++calls_;
   const NodeId node = to.node;
   world_.tracer.Note(node, TextOf(request));
-  transport::CallUnary<Response>(
+  CallUnary<Response>(
       *world_.calls.Dial(node), "", request, to.timeout,
       [this, node, done, recoveries = recoveries_](const grpc::Status& status,
                                                    const Response& response) {
@@ -209,7 +209,7 @@ void KeyUsers::History(const controller::Topic& topic) {
   const auto draw = [&](google::protobuf::Timestamp* time) {
     if (prng_.Chance(600'000)) index += prng_.Below(log.size() - index);
     time_ms = std::max(time_ms, log[index].base_timestamp_ms() + prng_.Between(0, 1));
-    transport::EncodeTime(time_ms, time);
+    EncodeTime(time_ms, time);
   };
   const auto past = std::make_shared<Past>();
   past->request = RequestAbout<v1::HistoryRequest>(topic, std::nullopt);
@@ -238,7 +238,7 @@ void KeyUsers::HistoryNext(const std::shared_ptr<Past>& past) {
         }
         // A recovery may have lost the adoption of an image.
         bool is_explained =
-            recoveries_ > 0 || !transport::HasReason(transport::RpcStatusOf(status),
+            recoveries_ > 0 || !HasReason(RpcStatusOf(status),
                                                      v1::ERROR_REASON_HISTORY_COMPACTED);
         for (uint32_t index = 0; index < past->from.size(); ++index) {
           const PartitionId partition{TopicId(past->request.topic_id()), index};
@@ -317,13 +317,13 @@ void KeyUsers::Attempt(const std::shared_ptr<Stamped>& write) {
 // Follows the rules of commit.proto.
 void KeyUsers::OnAttempt(const std::shared_ptr<Stamped>& write, const grpc::Status& status,
                          const v1::CommitResponse& response) {
-  const google::rpc::Status error = transport::RpcStatusOf(status);
+  const google::rpc::Status error = RpcStatusOf(status);
   const bool lacks_commit = status.error_code() == grpc::StatusCode::UNIMPLEMENTED;
-  write->in_doubt |= !status.ok() && !lacks_commit && !transport::IsRefused(error);
+  write->in_doubt |= !status.ok() && !lacks_commit && !IsRefused(error);
   const bool is_certain = !write->in_doubt || status.ok() ||
-                          transport::HasReason(error, v1::ERROR_REASON_CONDITION_FAILED);
+                          HasReason(error, v1::ERROR_REASON_CONDITION_FAILED);
   if (!is_certain && !abandons_ && write->attempts < kCommitAttemptsMax &&
-      !transport::MetadataText(error, "final").has_value()) {
+      !MetadataText(error, "final").has_value()) {
     return Attempt(write);
   }
   write->attempts = 0;

@@ -78,7 +78,7 @@ void KeyWatcher::Connect() {
   // Watchers share a feed only on the same node.
   const NodeId node(static_cast<int32_t>(1 + prng_.Below(prng_.Chance(500'000) ? 1 : nodes_)));
   world_.tracer.Note(node, TextOf(request_));
-  stream_ = world_.calls.Dial(node)->NewStream(transport::PathOf<v1::WatchRequest>(), "");
+  stream_ = world_.calls.Dial(node)->NewStream(PathOf<v1::WatchRequest>(), "");
   CHECK(stream_->Start(
       {[this, life = life_](grpc::ByteBuffer bytes) {
          v1::WatchResponse message;
@@ -90,7 +90,7 @@ void KeyWatcher::Connect() {
          world_.tracer.Note(node, absl::StrCat("watch ends: ", status.error_message()));
          Reconnect();
        }}));
-  stream_->Write(transport::Serialized(request_));
+  stream_->Write(Serialized(request_));
   stream_->CloseWrites();
   stream_->Read();
   world_.queue.After(world_.options.raft.election_timeout * prng_.Between(2, 25),
@@ -132,7 +132,7 @@ void KeyWatcher::OnMessage(const v1::WatchResponse& message) {
 }
 
 std::vector<OffsetAndEpoch> KeyWatcher::Positions() const {
-  const auto token = transport::ParseWatchToken(request_.resume_token(), {request_.prefix()});
+  const auto token = frontend::ParseWatchToken(request_.resume_token(), {request_.prefix()});
   CHECK(token.has_value()) << request_.resume_token();
   return token->positions;
 }

@@ -61,7 +61,7 @@ class KeyWatcher {
   std::vector<uint32_t> partitions_;
   // For each of them: what was acknowledged when the stream was opened.
   std::vector<Offset> from_;
-  std::shared_ptr<transport::PeerStream> stream_;
+  std::shared_ptr<PeerStream> stream_;
   // Tells old callbacks that their stream has ended.
   size_t life_ = 0;
   bool healed_ = false;

@@ -12,8 +12,8 @@ lead::StreamId LeadLink::Open(NodeId node, v1::LeadRequest join) {
   world_.tracer.Note(
       node, absl::StrCat(join.join().member(), "/", join.join().instance(), " opens stream ", id));
   const auto stream = open_[id] =
-      world_.calls.Dial(node)->NewStream(transport::PathOf<v1::LeadRequest>(), "");
-  transport::PeerStream::Hooks hooks;
+      world_.calls.Dial(node)->NewStream(PathOf<v1::LeadRequest>(), "");
+  PeerStream::Hooks hooks;
   hooks.on_message = [this, id, stream](const grpc::ByteBuffer& bytes) {
     Pass(down_, [this, id, stream, bytes] {
       OnMessage(id, bytes);
@@ -42,7 +42,7 @@ void LeadLink::OnMessage(lead::StreamId id, grpc::ByteBuffer bytes) {
 
 void LeadLink::Send(lead::StreamId id, const v1::LeadRequest& request) {
   Pass(up_,
-       [stream = open_.at(id), bytes = transport::Serialized(request)] { stream->Write(bytes); });
+       [stream = open_.at(id), bytes = Serialized(request)] { stream->Write(bytes); });
 }
 
 void LeadLink::Close(lead::StreamId id, bool noticed) {

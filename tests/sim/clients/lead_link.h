@@ -59,7 +59,7 @@ class LeadLink {
   Valve up_;
   Valve down_;
   // The streams to which the member listens.
-  std::map<lead::StreamId, std::shared_ptr<transport::PeerStream>> open_;
+  std::map<lead::StreamId, std::shared_ptr<PeerStream>> open_;
 };
 
 }  // namespace quorum::sim

@@ -188,11 +188,11 @@ LeadMember::Owned* LeadMember::Find(const v1::Holding& holding) {
 
 void LeadMember::OnEnd(lead::StreamId stream, const grpc::Status& status) {
   (stream == attempt_ ? attempt_ : stream_) = 0;
-  if (transport::HasReason(transport::RpcStatusOf(status), v1::ERROR_REASON_MEMBER_REPLACED)) {
+  if (HasReason(RpcStatusOf(status), v1::ERROR_REASON_MEMBER_REPLACED)) {
     world_.statistics.Add(Counter::kMembersReplaced);
     return Exit(true);
   }
-  if (world_.options.grows() && DeniesPartition(transport::RpcStatusOf(status))) {
+  if (world_.options.grows() && DeniesPartition(RpcStatusOf(status))) {
     // Members name only committed partitions, but a recovery may have lost one.
     if (!world_.oracle.IsBeforeRecovery(kMetadataPartition, Epoch(1))) {
       world_.failure.Report("growth", identity_.id, " is told: ", status.error_message());

@@ -22,7 +22,7 @@ constexpr Duration kLongerThanAWait = std::chrono::seconds(3);
 
 // The seed's memory is too small for a table.
 bool RulesOutLocks(const grpc::Status& status) {
-  return transport::HasReason(transport::RpcStatusOf(status), v1::ERROR_REASON_QUOTA_EXCEEDED);
+  return HasReason(RpcStatusOf(status), v1::ERROR_REASON_QUOTA_EXCEEDED);
 }
 
 }  // namespace
@@ -57,7 +57,7 @@ void Lockers::Call(const Request& request, Done done) {
   const NodeId node(static_cast<int32_t>(1 + prng_.Below(nodes_)));
   world_.tracer.Note(node, TextOf(request));
   const std::shared_ptr<SimChannel> channel = world_.calls.Dial(node);
-  transport::CallUnary<Response>(
+  CallUnary<Response>(
       *channel, "", request, kLongerThanAWait + 8 * (election_ + world_.options.disk.slow_max),
       [this, node, done](const grpc::Status& status, const Response& response) {
         --calls_;
@@ -108,7 +108,7 @@ void Lockers::Acquire(Locker* locker, v1::Turn turn) {
   v1::TxnRequest::Put& put = *txn.request.add_puts();
   put.set_key(kLockKey);
   put.set_value(absl::StrCat("unique lock ", ++values_));
-  transport::EncodeDuration(world_.options.keys.ttl_max, put.mutable_ttl());
+  EncodeDuration(world_.options.keys.ttl_max, put.mutable_ttl());
   Write(txn, [this, locker, turn, txn](const grpc::Status& status) {
     if (!status.ok()) return OnRefused(locker, turn, status);
     if (turn == v1::TURN_TAKE) world_.statistics.Add(Counter::kLockTurnsTaken);
@@ -122,7 +122,7 @@ void Lockers::OnRefused(Locker* locker, v1::Turn turn, const grpc::Status& statu
     return Begin(locker);
   }
   const bool is_taken =
-      transport::HasReason(transport::RpcStatusOf(status), v1::ERROR_REASON_CONDITION_FAILED);
+      HasReason(RpcStatusOf(status), v1::ERROR_REASON_CONDITION_FAILED);
   if (is_taken && turn != v1::TURN_UNSPECIFIED) return Await(locker);
   Later(2 * election_, [this, locker, turn] { Acquire(locker, turn); });
 }
@@ -151,7 +151,7 @@ void Lockers::Await(Locker* locker) {
   request.set_topic_id(topic->id.value());
   request.set_key(kLockKey);
   const Duration lie = std::chrono::hours(locker->kind == Kind::kLies ? 1'000'000 : 0);
-  transport::EncodeDuration(world_.queue.now() - locker->waits_since + lie,
+  EncodeDuration(world_.queue.now() - locker->waits_since + lie,
                             request.mutable_waited());
   Call<v1::AwaitTurnResponse>(
       request, [this, locker](const grpc::Status& status, const v1::AwaitTurnResponse& response) {

@@ -50,7 +50,7 @@ class Tailers {
   struct Client {
     std::vector<Reader> readers;
     NodeId node;
-    std::shared_ptr<transport::PeerStream> stream;
+    std::shared_ptr<PeerStream> stream;
     // Rises with each stream, so that the events of an earlier one are ignored.
     uint64_t life = 0;
   };

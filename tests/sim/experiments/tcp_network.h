@@ -32,7 +32,7 @@ struct Weather {
   Duration connection_life = Duration::zero();
 };
 
-// A node has a connection of each kind to another node (transport::ChannelUse).
+// A node has a connection of each kind to another node (ChannelUse).
 enum class Line { kControl, kFetch, kSnapshot };
 
 class TcpNetwork {

@@ -419,7 +419,7 @@ std::optional<std::string> Script::GetValue() {
   const auto answered = [&] {
     if (value->has_value() || world_.queue.now() < next) return value->has_value();
     next = world_.queue.now() + timeout;
-    transport::CallUnary<v1::GetKeyResponse>(
+    CallUnary<v1::GetKeyResponse>(
         *world_.calls.Dial(NodeId(kJoiner)), "", request, timeout,
         [value](const grpc::Status& status, const v1::GetKeyResponse& response) {
           if (status.ok()) *value = response.entry().value();

@@ -37,7 +37,7 @@ std::string MessageText(const lead::Message& message) {
 
 }  // namespace
 
-void CoordinatorOracle::OnStep(const SimNode& node, const transport::LeadStep& step) {
+void CoordinatorOracle::OnStep(const SimNode& node, const frontend::LeadStep& step) {
   Term& term = TermOf(node, step);
   const auto on = [&](const auto& kind) { On(term, kind); };
   std::visit(on, step.event);
@@ -55,7 +55,7 @@ void CoordinatorOracle::OnStep(const SimNode& node, const transport::LeadStep& s
 }
 
 CoordinatorOracle::Term& CoordinatorOracle::TermOf(const SimNode& node,
-                                                   const transport::LeadStep& step) {
+                                                   const frontend::LeadStep& step) {
   for (Term& term : terms_) {
     if (term.coordinator.lock() == step.coordinator.lock()) return term;
   }

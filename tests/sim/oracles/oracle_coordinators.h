@@ -35,7 +35,7 @@ class CoordinatorOracle {
  public:
   CoordinatorOracle(World* world, LeadOracle* oracle) : world_(*world), oracle_(*oracle) {}
 
-  void OnStep(const SimNode& node, const transport::LeadStep& step);
+  void OnStep(const SimNode& node, const frontend::LeadStep& step);
   // Wraps the completion of a call that goes to a shard.
   void Watch(shard::BindIfCall* call);
 
@@ -84,7 +84,7 @@ class CoordinatorOracle {
 
   WorldTime Now() const { return world_.queue.now(); }
   WorldTime SlowAt() const { return Now() + world_.options.lead.settings.timeout / 4; }
-  Term& TermOf(const SimNode& node, const transport::LeadStep& step);
+  Term& TermOf(const SimNode& node, const frontend::LeadStep& step);
   void DropEndedTerms();
   static bool Leads(const Term& term);
   // Whether a later leader of partition 0 has committed, in a run without recoveries.

@@ -89,7 +89,7 @@ std::map<std::string, KeyOracle::State> KeyOracle::Fold(PartitionId partition, O
 std::string KeyOracle::VersionOf(PartitionId partition, const DecodedRecord& record) const {
   const ReplicaLog& log = world_.oracle.Committed(partition);
   const Epoch epoch = log[log.CountBelow(record.offset)].epoch();
-  return transport::VersionOf(partition.topic, {record.offset, epoch, 0, {}, {}, {}});
+  return frontend::VersionOf(partition.topic, {record.offset, epoch, 0, {}, {}, {}});
 }
 
 std::optional<v1::KeyEntry> KeyOracle::Latest(PartitionId partition, const std::string& key) const {
@@ -186,7 +186,7 @@ void KeyOracle::CheckHistory(PartitionId partition, const v1::HistoryRequest& re
     return Offset(entry.offset()) == record->offset && entry.key() == record->fields.key &&
            MsOf(entry.time()) == record->timestamp_ms &&
            (entry.deleted() ? !record->fields.value.has_value()
-                            : transport::ValueIn(entry) == record->fields.value);
+                            : frontend::ValueIn(entry) == record->fields.value);
   };
   const auto matches = [&](Offset image_end) {
     const auto slice = HistoryOf(partition, request, image_end);
@@ -231,7 +231,7 @@ bool KeyOracle::HoldsAt(PartitionId partition, const v1::TxnRequest::Condition& 
 void KeyOracle::CheckLogEnd(const Txn& txn, const v1::TxnRequest::Condition& failed,
                             const google::rpc::Status& error) {
   if (failed.has_if_owner()) world_.statistics.Add(Counter::kFencedTxnsRefused);
-  const Offset end(transport::MetadataNumber(error, "log_end").value_or(0));
+  const Offset end(MetadataNumber(error, "log_end").value_or(0));
   if (end >= txn.from && end <= world_.oracle.Committed(txn.partition).end() &&
       !HoldsAt(txn.partition, failed, end)) {
     return;
@@ -253,18 +253,18 @@ void KeyOracle::OnAnswer(const Txn& txn, const grpc::Status& status,
         std::max(Acknowledged(txn.partition), base + response.entries_size());
     return CheckCommitted(txn, base);
   }
-  const google::rpc::Status error = transport::RpcStatusOf(status);
+  const google::rpc::Status error = RpcStatusOf(status);
   const auto sent = unique_.find(FirstValueOf(txn.request));
-  if (sent != unique_.end() && transport::IsRefused(error)) {
+  if (sent != unique_.end() && IsRefused(error)) {
     sent->second.refused = true;
     for (const DecodedRecord& record : Records(txn.partition)) {
       if (record.fields.value == sent->first) CheckRecord(txn.partition, record);
     }
   }
-  if (!transport::HasReason(error, v1::ERROR_REASON_CONDITION_FAILED)) return;
+  if (!HasReason(error, v1::ERROR_REASON_CONDITION_FAILED)) return;
   world_.statistics.Add(Counter::kFailedConditionsChecked);
   int index = 0;
-  CHECK(absl::SimpleAtoi(transport::ErrorInfoOf(error)->metadata().at("condition"), &index));
+  CHECK(absl::SimpleAtoi(ErrorInfoOf(error)->metadata().at("condition"), &index));
   // A queue refuses a key that is absent.
   if (index == 0 && txn.request.turn() == v1::TURN_YIELD) return;
   const v1::TxnRequest::Condition& condition = txn.request.conditions(index);

@@ -9,7 +9,7 @@
 namespace quorum::sim {
 
 // Keeps the rules of ServerCall, and checks that the handler does.
-class SimCall::Server final : public transport::ServerCall {
+class SimCall::Server final : public ServerCall {
  public:
   Server(SimCall* call, SimScheduler* scheduler) : call_(*call), scheduler_(*scheduler) {}
 
@@ -21,7 +21,7 @@ class SimCall::Server final : public transport::ServerCall {
     return std::nullopt;
   }
   size_t HeaderCount(absl::string_view /*key*/) const override { return 0; }
-  const transport::CallOrigin& origin() const override { return origin_; }
+  const CallOrigin& origin() const override { return origin_; }
   std::string RemoteAddress() const override { return "simulated:0"; }
   bool IsCancelled() const override { return cancelled_; }
   bool IsStopping() const override { return stopping_; }
@@ -29,7 +29,7 @@ class SimCall::Server final : public transport::ServerCall {
     call_.trailers_[key] = value;
   }
   void Keep(std::shared_ptr<void> object) override { kept_.push_back(std::move(object)); }
-  void Bind(transport::Reactor* reactor) override { reactor_ = reactor; }
+  void Bind(Reactor* reactor) override { reactor_ = reactor; }
 
   void Read(grpc::ByteBuffer* into) override {
     CHECK(read_into_ == nullptr && !ending_) << call_.path_;
@@ -117,8 +117,8 @@ class SimCall::Server final : public transport::ServerCall {
 
   SimCall& call_;
   SimScheduler& scheduler_;
-  const transport::CallOrigin origin_{};
-  transport::Reactor* reactor_ = nullptr;
+  const CallOrigin origin_{};
+  Reactor* reactor_ = nullptr;
   std::vector<std::shared_ptr<void>> kept_;
   grpc::ByteBuffer* read_into_ = nullptr;
   int holds_ = 0;

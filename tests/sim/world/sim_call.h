@@ -29,7 +29,7 @@ namespace quorum::sim {
 class SimCalls;
 class SimChannel;
 
-class SimCall final : public transport::PeerStream, public std::enable_shared_from_this<SimCall> {
+class SimCall final : public PeerStream, public std::enable_shared_from_this<SimCall> {
  public:
   SimCall(SimCalls* calls, std::shared_ptr<SimChannel> channel, std::string path);
   ~SimCall() override;
@@ -42,7 +42,7 @@ class SimCall final : public transport::PeerStream, public std::enable_shared_fr
   void Cancel() override;
   // Follows Start. `timeout` is in world time.
   void SetTimeout(Duration timeout);
-  const transport::Trailers& trailers() const { return trailers_; }
+  const Trailers& trailers() const { return trailers_; }
 
   // --- faults ---
   const SimChannel& channel() const { return *channel_; }
@@ -105,7 +105,7 @@ class SimCall final : public transport::PeerStream, public std::enable_shared_fr
   Pipe up_;
   Pipe down_;
   grpc::Status status_;
-  transport::Trailers trailers_;
+  Trailers trailers_;
 
   Hooks hooks_;
   // From Start until on_end.

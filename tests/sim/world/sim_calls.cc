@@ -19,7 +19,7 @@ bool SimChannel::IsReady() {
 
 void SimChannel::Call(const std::string& path, absl::string_view /*principal*/,
                       const grpc::ByteBuffer& request, Duration timeout,
-                      std::function<void(transport::PeerAnswer)> done) {
+                      std::function<void(PeerAnswer)> done) {
   const auto call = std::make_shared<SimCall>(&calls_, shared_from_this(), path);
   const auto answer = std::make_shared<grpc::ByteBuffer>();
   const auto on_message = [call, answer](grpc::ByteBuffer message) {
@@ -29,14 +29,14 @@ void SimChannel::Call(const std::string& path, absl::string_view /*principal*/,
   const auto on_end = [call, answer, done](const grpc::Status& status) {
     done({status, *answer, call->trailers()});
   };
-  if (!call->Start({on_message, on_end})) return done({transport::ShuttingDownStatus()});
+  if (!call->Start({on_message, on_end})) return done({ShuttingDownStatus()});
   call->SetTimeout(timeout);
   call->Write(request);
   call->CloseWrites();
   call->Read();
 }
 
-std::shared_ptr<transport::PeerStream> SimChannel::NewStream(const std::string& path,
+std::shared_ptr<PeerStream> SimChannel::NewStream(const std::string& path,
                                                              absl::string_view /*principal*/) {
   return std::make_shared<SimCall>(&calls_, shared_from_this(), path);
 }
@@ -74,7 +74,7 @@ std::shared_ptr<SimChannel> SimCalls::Dial(NodeId node) {
 }
 
 std::shared_ptr<SimChannel> SimCalls::Connect(NodeId from, SimScheduler* scheduler,
-                                              const transport::AddressBook& addresses, NodeId to) {
+                                              const AddressBook& addresses, NodeId to) {
   if (!options_.network.addresses)
     return std::make_shared<SimChannel>(this, scheduler, from, to, "");
   const std::optional<std::string> address = addresses.Find(to);
@@ -129,7 +129,7 @@ uint64_t SimCalls::ListenerOf(NodeId node) const {
 }
 
 Duration SimCalls::OnOpened(const SimChannel& channel, const std::string& path) {
-  if (channel.from() != kOutside && path == transport::PathOf<v1::AppendBatchRequest>()) {
+  if (channel.from() != kOutside && path == PathOf<v1::AppendBatchRequest>()) {
     statistics_.Add(Counter::kAppendsForwarded);
   }
   return delay_ ? delay_(channel.from(), channel.to(), path) : Duration::zero();
@@ -159,7 +159,7 @@ SimCalls::Transit SimCalls::DrawTransit(const SimChannel& channel, bool up) {
 // A write must be acknowledged while a ReadIndex travels back, or a reader that joins it is right.
 Duration SimCalls::DrawAnswerDelay(const SimChannel& channel, const std::string& path) {
   const bool is_late = options_.keys.users > 0 && channel.from() != kOutside &&
-                       path == transport::PathOf<v1::ListOffsetsRequest>() && prng_.Chance(250'000);
+                       path == PathOf<v1::ListOffsetsRequest>() && prng_.Chance(250'000);
   if (!is_late) return Duration::zero();
   return prng_.Between(Duration::zero(), 6 * options_.network.delay_max + options_.disk.sync_max);
 }

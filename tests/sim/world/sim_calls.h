@@ -3,7 +3,7 @@
 // the faults that its owner makes.
 //
 //   const std::shared_ptr<SimChannel> channel = world.calls.Dial(node);
-//   transport::CallUnary<v1::AppendResponse>(*channel, "", request, timeout, done);
+//   CallUnary<v1::AppendResponse>(*channel, "", request, timeout, done);
 //
 // Thread: the simulator's only one. No destructor may call a stream, because it may run after the
 // end of the world.
@@ -41,10 +41,10 @@ class CallListener {
  public:
   virtual ~CallListener() = default;
   virtual SimScheduler& scheduler() = 0;
-  virtual void Serve(const std::string& path, transport::ServerCall& call, bool from_client) = 0;
+  virtual void Serve(const std::string& path, ServerCall& call, bool from_client) = 0;
 };
 
-class SimChannel final : public transport::PeerChannel,
+class SimChannel final : public PeerChannel,
                          public std::enable_shared_from_this<SimChannel> {
  public:
   // The hooks and completions run on `scheduler`.
@@ -58,8 +58,8 @@ class SimChannel final : public transport::PeerChannel,
   const std::string& address() const override { return address_; }
   bool IsReady() override;
   void Call(const std::string& path, absl::string_view principal, const grpc::ByteBuffer& request,
-            Duration timeout, std::function<void(transport::PeerAnswer)> done) override;
-  std::shared_ptr<transport::PeerStream> NewStream(const std::string& path,
+            Duration timeout, std::function<void(PeerAnswer)> done) override;
+  std::shared_ptr<PeerStream> NewStream(const std::string& path,
                                                    absl::string_view principal) override;
 
   // Nothing arrives in either direction for so long. A long stall breaks the calls that it delays.
@@ -93,7 +93,7 @@ class SimCalls {
   std::shared_ptr<SimChannel> Dial(NodeId node);
   // A process's connection to the node; null if the process knows no address.
   std::shared_ptr<SimChannel> Connect(NodeId from, SimScheduler* scheduler,
-                                      const transport::AddressBook& addresses, NodeId to);
+                                      const AddressBook& addresses, NodeId to);
   // Each new call takes so much longer to arrive.
   void SetDelay(Delay delay) { delay_ = std::move(delay); }
 

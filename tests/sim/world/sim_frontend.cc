@@ -22,7 +22,7 @@ namespace quorum::sim {
 namespace {
 
 // The shards and the other nodes, as the handlers of one process reach them.
-class FrontendSeams final : public shard::ShardDirectory, public transport::Peers {
+class FrontendSeams final : public shard::ShardDirectory, public Peers {
  public:
   FrontendSeams(SimCalls* calls, SimScheduler* scheduler, SimFrontend::Parts parts)
       : calls_(*calls), scheduler_(*scheduler), parts_(std::move(parts)) {}
@@ -30,7 +30,7 @@ class FrontendSeams final : public shard::ShardDirectory, public transport::Peer
   // From now on, nothing leaves the frontend.
   void Close() { closed_ = true; }
 
-  void OnLeadStep(const transport::LeadStep& step) const {
+  void OnLeadStep(const frontend::LeadStep& step) const {
     if (!closed_ && parts_.on_lead_step) parts_.on_lead_step(step);
   }
 
@@ -41,9 +41,9 @@ class FrontendSeams final : public shard::ShardDirectory, public transport::Peer
     LOG(FATAL) << "A handler of clients knows no lanes.";
   }
 
-  std::shared_ptr<transport::PeerChannel> Find(NodeId node,
-                                               transport::ChannelUse /*use*/) override {
-    transport::AddressBook& book = parts_.addresses;
+  std::shared_ptr<PeerChannel> Find(NodeId node,
+                                               ChannelUse /*use*/) override {
+    AddressBook& book = parts_.addresses;
     const auto channel = calls_.Connect(parts_.self.self.id, &scheduler_, book, node);
     if (channel == nullptr || channel->to() != NodeId(0)) return channel;
     // Nobody listens there. Like GrpcPeers, leave the address unless it is the newest one.
@@ -92,8 +92,8 @@ class FrontendSeams final : public shard::ShardDirectory, public transport::Peer
   bool closed_ = false;
 };
 
-transport::ClientLimits FrontendLimits(const SimOptions& options) {
-  transport::ClientLimits limits;
+frontend::ClientLimits FrontendLimits(const SimOptions& options) {
+  frontend::ClientLimits limits;
   limits.tail_bytes_max = options.fetch_bytes_max;
   limits.memory_max = options.keys.memory_max;
   limits.scan_bytes_max = options.keys.scan_bytes_max;
@@ -129,16 +129,16 @@ struct SimFrontend::Services {
               FrontendLimits(world->options)} {}
 
   FrontendSeams seams;
-  transport::ClientParts parts;
-  transport::LogService log_service{parts};
-  transport::KeyService key_service{log_service.tables()};
-  transport::CommitService commit_service{key_service};
-  transport::HistoryService history_service{*log_service.tables()};
-  transport::TurnService turn_service{key_service};
-  transport::BindingService binding_service{parts};
-  transport::LeadService lead_service{parts, /*ages=*/nullptr,
+  frontend::ClientParts parts;
+  frontend::LogService log_service{parts};
+  frontend::KeyService key_service{log_service.tables()};
+  frontend::CommitService commit_service{key_service};
+  frontend::HistoryService history_service{*log_service.tables()};
+  frontend::TurnService turn_service{key_service};
+  frontend::BindingService binding_service{parts};
+  frontend::LeadService lead_service{parts, /*ages=*/nullptr,
                                       [this](const auto& step) { seams.OnLeadStep(step); }};
-  const std::vector<const transport::Service*> all{
+  const std::vector<const Service*> all{
       &log_service,  &key_service,     &commit_service, &history_service,
       &turn_service, &binding_service, &lead_service};
 };
@@ -164,22 +164,22 @@ SimFrontend::SimFrontend(World* world, const Parts& parts, Prng prng)
 
 SimFrontend::~SimFrontend() = default;
 
-void SimFrontend::Serve(const std::string& path, transport::ServerCall& call, bool from_client) {
+void SimFrontend::Serve(const std::string& path, ServerCall& call, bool from_client) {
   if (from_client && lacks_commit_ &&
       (services_->commit_service.handlers().count(path) > 0 ||
        services_->turn_service.handlers().count(path) > 0)) {
     return call.Finish({grpc::StatusCode::UNIMPLEMENTED, ""});
   }
-  for (const transport::Service* service : services_->all) {
+  for (const Service* service : services_->all) {
     const auto handler = service->handlers().find(path);
     if (handler != service->handlers().end()) return handler->second(call);
   }
   LOG(FATAL) << "No simulated service has " << path;
 }
 
-transport::KeyStats SimFrontend::key_stats() const { return services_->key_service.stats(); }
+KeyStats SimFrontend::key_stats() const { return services_->key_service.stats(); }
 
-std::vector<transport::TenantSize> SimFrontend::LargestTenants(PartitionId partition) const {
+std::vector<frontend::TenantSize> SimFrontend::LargestTenants(PartitionId partition) const {
   return services_->key_service.LargestTenants(partition);
 }
 
@@ -190,7 +190,7 @@ bool SimFrontend::LoadsKeys(PartitionId partition) const {
 size_t SimFrontend::many_tails() const { return services_->parts.many_tails; }
 
 size_t SimFrontend::reader_bytes() const {
-  return services_->parts.memory.Held(transport::MemoryUse::kRecords);
+  return services_->parts.memory.Held(MemoryUse::kRecords);
 }
 
 void SimFrontend::Stop() {

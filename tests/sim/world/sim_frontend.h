@@ -36,18 +36,18 @@ class SimFrontend final : public CallListener {
  public:
   // The parts of the process. They live until End.
   struct Parts {
-    transport::Receiver self;
+    Receiver self;
     // Returns false if the shard does not take the call.
     std::function<bool(PartitionId, shard::ShardCall)> post;
     const controller::CatalogView& catalog;
     controller::ControllerApi& controller;
-    transport::LeaderHints& hints;
-    transport::AddressBook& addresses;
-    transport::PeerLiveness& liveness;
+    LeaderHints& hints;
+    AddressBook& addresses;
+    PeerLiveness& liveness;
     const SimClock& clock;
     const WorldTime& paused_until;
     // May be empty.
-    const transport::LeadObserver& on_lead_step;
+    const frontend::LeadObserver& on_lead_step;
   };
 
   SimFrontend(World* world, const Parts& parts, Prng prng);
@@ -55,10 +55,10 @@ class SimFrontend final : public CallListener {
   ~SimFrontend() override;
 
   SimScheduler& scheduler() override { return *scheduler_; }
-  void Serve(const std::string& path, transport::ServerCall& call, bool from_client) override;
+  void Serve(const std::string& path, ServerCall& call, bool from_client) override;
 
-  transport::KeyStats key_stats() const;
-  std::vector<transport::TenantSize> LargestTenants(PartitionId partition) const;
+  KeyStats key_stats() const;
+  std::vector<frontend::TenantSize> LargestTenants(PartitionId partition) const;
   bool LoadsKeys(PartitionId partition) const;
   // The memory that readers hold.
   size_t reader_bytes() const;

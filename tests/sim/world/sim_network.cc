@@ -73,7 +73,7 @@ void SimNetwork::Heal() {
 
 bool SimNetwork::Route(Message* message) {
   if (options_.addresses && message->from != kOutside) {
-    transport::AddressBook* book = hosts_.at(message->from)->Addresses();
+    AddressBook* book = hosts_.at(message->from)->Addresses();
     const std::optional<std::string> address =
         book == nullptr ? std::nullopt : book->Choose(message->to);
     if (!address.has_value()) return false;
@@ -103,7 +103,7 @@ NodeId SimNetwork::NodeAt(const std::string& address) const {
 // Does the same as GrpcPeerTransport.
 void SimNetwork::NoteRoute(const Message& message, const std::optional<Answer>& answer) {
   if (message.address.empty()) return;
-  transport::AddressBook* book = hosts_.at(message.from)->Addresses();
+  AddressBook* book = hosts_.at(message.from)->Addresses();
   if (book == nullptr) return;
   const auto* response = answer.has_value() ? std::get_if<shard::LaneResponse>(&*answer) : nullptr;
   if (!answer.has_value() || (response != nullptr && response->responder.key.id != message.to.id)) {
@@ -362,8 +362,8 @@ std::optional<ReplicaKey> SimNetwork::Discover(NodeId from) {
   std::advance(chosen, static_cast<int64_t>(prng_.Below(hosts_.size())));
   const NodeId to = chosen->first;
   if (to == from || IsCut(from, to) || IsCut(to, from)) return std::nullopt;
-  transport::AddressBook* own = hosts_.at(from)->Addresses();
-  transport::AddressBook* other = chosen->second->Addresses();
+  AddressBook* own = hosts_.at(from)->Addresses();
+  AddressBook* other = chosen->second->Addresses();
   if (options_.addresses && own != nullptr && other != nullptr) {
     // Both nodes exchange their addresses, as the call DiscoverBrokers does.
     for (const KnownAddress& known : own->List()) other->Learn(known);

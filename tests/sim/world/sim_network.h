@@ -53,7 +53,7 @@ class NetworkHost {
   virtual std::optional<ReplicaKey> Introduction() const = 0;
   // The addresses of all nodes, itself included, as this process knows them. Null while the process
   // does not run.
-  virtual transport::AddressBook* Addresses() = 0;
+  virtual AddressBook* Addresses() = 0;
   virtual const Clock& HostClock() const = 0;
   // A request has arrived. Returns a function that must see its answer, or null.
   virtual std::function<void(const shard::LaneResponse&)> Watch(

@@ -180,7 +180,7 @@ void SimNode::CancelCalls(bool power_cut) {
 // Does the same as the server: it takes the first addresses from the voters that founded the
 // cluster.
 void SimNode::OpenAddresses(const storage::RecoveredStore& store) {
-  addresses_ = std::make_unique<transport::AddressBook>();
+  addresses_ = std::make_unique<AddressBook>();
   liveness_.emplace(*addresses_);
   addresses_->SetSelf({key_, store.node.incarnation, address_});
   for (const storage::RecoveredReplica& replica : store.replicas) {

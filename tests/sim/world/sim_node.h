@@ -145,7 +145,7 @@ class SimNode : public NetworkHost,
     call_watchers_.push_back(std::move(watch));
   }
   // Sets the function that sees each step of a coordinator of Lead.
-  void WatchCoordinators(transport::LeadObserver on_step) { on_lead_step_ = std::move(on_step); }
+  void WatchCoordinators(frontend::LeadObserver on_step) { on_lead_step_ = std::move(on_step); }
   // Gives the next process the newest program. Returns false if the node has it already.
   bool UpdateProgram() { return std::exchange(old_program_, false); }
 
@@ -172,7 +172,7 @@ class SimNode : public NetworkHost,
   shard::ShardApi* ShardOf(Lane lane) override;
   controller::ControllerApi* ControllerOf(const ReplicaKey& key) override;
   std::optional<ReplicaKey> Introduction() const override;
-  transport::AddressBook* Addresses() override { return up() ? addresses_.get() : nullptr; }
+  AddressBook* Addresses() override { return up() ? addresses_.get() : nullptr; }
   // Delivers a forged message. Nobody waits for its answer.
   void Receive(const shard::PeerIdentity& from, const ReplicaKey& to, PartitionId partition,
                shard::LaneRequestBody body);
@@ -298,14 +298,14 @@ class SimNode : public NetworkHost,
   SimImages images_{&world_, &key_, &disk_};
   OnProgress on_progress_;
   OnLeaderStep on_leader_step_;
-  transport::LeadObserver on_lead_step_;
+  frontend::LeadObserver on_lead_step_;
   // The program supports only the format level `old_level` of the options.
   bool old_program_ = world_.options.snapshots.begins_old;
   std::string address_;
   int moves_ = 0;
-  std::unique_ptr<transport::AddressBook> addresses_;
-  std::optional<transport::PeerLiveness> liveness_;
-  std::optional<transport::LeaderHints> hints_;
+  std::unique_ptr<AddressBook> addresses_;
+  std::optional<PeerLiveness> liveness_;
+  std::optional<LeaderHints> hints_;
   std::vector<std::function<void(shard::ShardCall&)>> call_watchers_;
   // Rises with each start and each end of a process. An event that was scheduled for an earlier
   // process recognises by it that it is too late.

@@ -5,7 +5,7 @@
 
 namespace quorum::sim {
 
-class SimScheduler::Threads final : public transport::Workers {
+class SimScheduler::Threads final : public Workers {
  public:
   Threads(SimScheduler* scheduler, Duration jitter) : scheduler_(*scheduler), jitter_(jitter) {}
 
@@ -22,7 +22,7 @@ void SimScheduler::RunAfter(Duration wait, std::function<void()> run) {
   Add(wait, {std::move(run), false});
 }
 
-std::unique_ptr<transport::Workers> SimScheduler::StartWorkers(size_t threads) {
+std::unique_ptr<Workers> SimScheduler::StartWorkers(size_t threads) {
   return std::make_unique<Threads>(this, threads > 1 ? jitter_ : Duration::zero());
 }
 

@@ -19,7 +19,7 @@
 
 namespace quorum::sim {
 
-class SimScheduler final : public transport::Scheduler,
+class SimScheduler final : public Scheduler,
                            public std::enable_shared_from_this<SimScheduler> {
  public:
   // Work for several threads waits up to `jitter`, so that it overtakes other work.
@@ -32,7 +32,7 @@ class SimScheduler final : public transport::Scheduler,
         prng_(prng) {}
 
   void RunAfter(Duration wait, std::function<void()> run) override;
-  std::unique_ptr<transport::Workers> StartWorkers(size_t threads) override;
+  std::unique_ptr<Workers> StartWorkers(size_t threads) override;
 
   // Must be called if the pause or the rate of the clock has changed.
   void Wake() { WakeAt(clock_.Now()); }

@@ -6,7 +6,7 @@
 #include "service/frontend/keys/table/table_size.h"
 #include "service/frontend/read/handlers.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr Duration kTriggerPause = std::chrono::seconds(1);
@@ -119,4 +119,4 @@ void CompactionTrigger::Ask(Offset below) {
   LookAfter(kTriggerPause);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

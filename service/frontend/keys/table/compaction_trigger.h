@@ -24,7 +24,7 @@
 #include "service/frontend/read/partition_tail.h"
 #include "service/frontend/routing/client_parts.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class CompactionTrigger : public std::enable_shared_from_this<CompactionTrigger> {
  public:
@@ -69,4 +69,4 @@ class CompactionTrigger : public std::enable_shared_from_this<CompactionTrigger>
   Duration backoff_ = std::chrono::seconds(2);
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 class PageRead final : public TableRead {
@@ -76,4 +76,4 @@ void FillPage(KeyTables& tables, const CallOptions& options, TableRead::Target t
   std::make_shared<PageRead>(tables, options, std::move(target), std::move(done), *page)->Start();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -16,7 +16,7 @@
 #include "service/frontend/keys/table/key_tokens.h"
 #include "service/frontend/keys/table/table_read.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 struct KeyPage {
   // Its text is taken as a prefix.
@@ -42,4 +42,4 @@ struct KeyPage {
 void FillPage(KeyTables& tables, const CallOptions& options, TableRead::Target target,
               KeyPage* page, StatusDone done);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

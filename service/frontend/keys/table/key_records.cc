@@ -16,7 +16,7 @@
 #include "service/frontend/read/reading.h"
 #include "service/rpc/call_deadline.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using std::chrono::milliseconds;
@@ -148,4 +148,4 @@ std::optional<CallError> VisitPageKeys(const v1::ReadResponse& page, const PageV
   return std::nullopt;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

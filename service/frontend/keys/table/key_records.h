@@ -23,7 +23,7 @@
 #include "quorum/v1/log.pb.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 inline constexpr Duration kTtlMax = std::chrono::hours(24);
 // A page of List, and a message of Watch, ends once it has so many bytes.
@@ -91,4 +91,4 @@ std::optional<CallError> VisitKeys(absl::string_view message, const KeyVisitor& 
 using PageVisitor = std::function<void(const RecordView& record, int64_t appended_ms)>;
 std::optional<CallError> VisitPageKeys(const v1::ReadResponse& page, const PageVisitor& visit);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -6,7 +6,7 @@
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/tail_codec.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 std::optional<CallError> KeyScan::Take(absl::string_view message) {
   scanned_bytes_ += message.size();
@@ -44,4 +44,4 @@ std::optional<RecordView> KeyScan::Find(const std::string& key) const {
   return match.has_value() ? std::optional(match->record.View(own_key)) : std::nullopt;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -17,7 +17,7 @@
 #include "service/rpc/call_error.h"
 #include "service/rpc/dispatch/memory_budget.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class KeyScan {
  public:
@@ -43,4 +43,4 @@ class KeyScan {
   std::map<std::string, std::optional<Match>, std::less<>> matches_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

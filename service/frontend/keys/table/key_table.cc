@@ -11,7 +11,7 @@
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/read/tail_codec.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 std::optional<CallError> KeyTable::Apply(absl::string_view message, const Clock& clock) {
   if (OutlineOf(message).has_reset() && !Planted(Plant::kTableKeepsRowsAtReset)) Reset();
@@ -83,4 +83,4 @@ void KeyTable::Visit(absl::string_view prefix, absl::string_view from,
     ++row;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -25,7 +25,7 @@
 #include "service/rpc/call_error.h"
 #include "service/rpc/scheduler.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class KeyTable {
  public:
@@ -81,4 +81,4 @@ class KeyTable {
   Tenants tenants_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

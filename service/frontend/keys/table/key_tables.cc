@@ -10,7 +10,7 @@
 #include "service/frontend/keys/table/compaction_trigger.h"
 #include "service/frontend/routing/routed_call.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr size_t kSlotsMax = 2;
@@ -467,4 +467,4 @@ std::vector<TenantSize> KeyTables::LargestTenants(PartitionId partition) const {
   return found->second.largest_tenants;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -41,7 +41,7 @@
 #include "service/frontend/keys/table/tenants.h"
 #include "service/rpc/key_stats.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class CompactionTrigger;
 
@@ -172,4 +172,4 @@ class KeyTables final : public TableRefresh::Owner, public std::enable_shared_fr
   std::deque<std::pair<PartitionId, std::function<void()>>> parked_ ABSL_GUARDED_BY(mutex_);
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -13,7 +13,7 @@
 #include "absl/strings/str_split.h"
 #include "base/key_hash.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // Enough for the positions of 256 partitions.
@@ -121,4 +121,4 @@ std::optional<WatchToken> ParseWatchToken(absl::string_view text, const KeyFilte
   return token;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -13,7 +13,7 @@
 #include "absl/strings/string_view.h"
 #include "base/ids.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // The keys that a call selects.
 struct KeyFilter {
@@ -79,4 +79,4 @@ std::optional<PageToken> ParsePageToken(absl::string_view text, const KeyFilter&
 std::optional<WatchToken> ParseWatchToken(absl::string_view text, const KeyFilter& filter);
 std::optional<HistoryToken> ParseHistoryToken(absl::string_view text, const HistoryFilter& filter);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -13,7 +13,7 @@
 #include "service/frontend/routing/partition_read.h"
 #include "service/frontend/routing/routed_call.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // Each one costs a watch a tail, and a place in each token.
@@ -153,4 +153,4 @@ void AskLeaderOffsets(
   });
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

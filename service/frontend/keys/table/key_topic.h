@@ -24,7 +24,7 @@
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/topic_ids.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 struct AskedTopic {
   std::string name;
@@ -71,4 +71,4 @@ void AskLeaderWatermarks(ClientParts& parts, const KeyTopic& topic,
                          const std::vector<uint32_t>& partitions,
                          std::function<void(const grpc::Status&, std::vector<Offset>)> done);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

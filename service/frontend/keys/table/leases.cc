@@ -4,7 +4,7 @@
 
 #include "base/plant.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 void Leases::Add(const RecordView& record, Duration ttl, MonoTime now) {
   const auto known = leases_.find(record.offset);
@@ -60,4 +60,4 @@ std::vector<std::string> Leases::Overdue(MonoTime now, const Outages& outages, D
   return keys;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -19,7 +19,7 @@
 #include "base/log/record_image.h"
 #include "base/time.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class Leases {
  public:
@@ -62,4 +62,4 @@ class Leases {
   bool loading_ = false;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 bool IsRecent(MonoTime time, MonoTime now) { return now < time + TableMemory::kIdleAfter; }
@@ -226,4 +226,4 @@ bool TableMemory::IsTooLarge(PartitionId id, MonoTime now) const {
   return IsRecent(tables_.at(id).failed_at, now);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -30,7 +30,7 @@
 #include "base/time.h"
 #include "service/rpc/key_stats.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 enum class TableNeed {
   // No call waits: the table is loaded in advance.
@@ -122,4 +122,4 @@ class TableMemory {
   Size leased_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -3,7 +3,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // Lets a node that has forwarded the call charge the quota.
@@ -177,4 +177,4 @@ void TableRead::Refuse(const CallError& error) {
   Answer();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

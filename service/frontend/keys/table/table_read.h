@@ -25,7 +25,7 @@
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/routed_call.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 using StatusDone = std::function<void(const grpc::Status&)>;
 
@@ -102,4 +102,4 @@ class TableRead : public RoutedCall {
   bool is_first_attempt_ = true;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

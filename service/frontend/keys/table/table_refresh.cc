@@ -7,7 +7,7 @@
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/tail_codec.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr uint64_t kBytesWithoutSlot = uint64_t{1} << 20;
@@ -165,4 +165,4 @@ void TableRefresh::Finish(const grpc::Status& status, RefreshResult outcome) {
   owner_->Conclude(partition_, outcome, result);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -25,7 +25,7 @@
 #include "service/frontend/keys/table/key_table.h"
 #include "service/frontend/read/partition_tail.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // Work on more bytes takes too long for the thread of a shard.
 inline constexpr size_t kLightBytesMax = 16 << 10;
@@ -115,4 +115,4 @@ class TableRefresh final : public TailSink, public std::enable_shared_from_this<
   std::atomic<bool> ended_ = false;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -17,7 +17,7 @@
 #include "service/frontend/keys/table/key_table.h"
 #include "service/frontend/keys/table/tenants.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class TableSize {
  public:
@@ -74,4 +74,4 @@ class TableSize {
   int halvings_ = 0;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/plant.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr size_t kLargestTenantsMax = 5;
@@ -54,4 +54,4 @@ std::vector<TenantSize> Tenants::Largest() const {
   return largest;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -16,7 +16,7 @@
 #include "absl/strings/string_view.h"
 #include "base/key_hash.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // Keys without a slash share the empty name, or a flat topic would need a counter for each key.
 inline absl::string_view TenantOf(absl::string_view key) {
@@ -68,4 +68,4 @@ class Tenants {
   size_t bytes_ = 0;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

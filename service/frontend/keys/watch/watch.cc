@@ -23,7 +23,7 @@
 #include "service/frontend/read/response_timer.h"
 #include "service/rpc/call_deadline.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr Duration kWatchIntervalMin = std::chrono::milliseconds(100);
@@ -278,4 +278,4 @@ void ServeWatch(KeyTables& tables, Watchers& watchers, const v1::WatchRequest& r
       ->Open();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

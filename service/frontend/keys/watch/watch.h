@@ -10,9 +10,9 @@
 #include "service/frontend/keys/watch/watchers.h"
 #include "service/frontend/routing/call_options.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 void ServeWatch(KeyTables& tables, Watchers& watchers, const v1::WatchRequest& request,
                 const CallOptions& options);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -9,7 +9,7 @@
 #include "service/frontend/keys/table/table_refresh.h"
 #include "service/frontend/read/tail_codec.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // After so many watchers, other topics get their turn.
@@ -293,4 +293,4 @@ void WatchFeed::DropAll() {
   tail->Close();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

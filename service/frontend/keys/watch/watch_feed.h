@@ -36,7 +36,7 @@
 #include "service/frontend/keys/watch/watch_pieces.h"
 #include "service/frontend/read/partition_tail.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class WatchFeed final : public TailSink, public std::enable_shared_from_this<WatchFeed> {
  public:
@@ -132,4 +132,4 @@ class WatchFeed final : public TailSink, public std::enable_shared_from_this<Wat
   std::map<size_t, Groups> prefixes_ ABSL_GUARDED_BY(mutex_);
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

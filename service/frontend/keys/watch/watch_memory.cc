@@ -2,7 +2,7 @@
 
 #include <utility>
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 std::shared_ptr<const WatchEntries> WatchMemory::Keep(const std::string& bytes, size_t count) {
   // The objects around the bytes, which matter for single small entries.
@@ -47,4 +47,4 @@ void WatchMemory::Resume() {
   }
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

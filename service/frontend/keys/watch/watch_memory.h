@@ -20,7 +20,7 @@
 #include "base/mutex.h"
 #include "service/frontend/routing/client_parts.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // A serialized v1::WatchResponse with only entries. Watchers of the same keys share it.
 struct WatchEntries {
@@ -58,4 +58,4 @@ class WatchMemory : public std::enable_shared_from_this<WatchMemory> {
   std::deque<Read> waiting_ ABSL_GUARDED_BY(mutex_);
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

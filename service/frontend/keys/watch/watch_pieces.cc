@@ -6,7 +6,7 @@
 #include "base/wire.h"
 #include "quorum/v1/key.pb.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 std::optional<OffsetAndEpoch> PositionAfter(const v1::TailResponse& outline) {
   const auto at = [&outline](int64_t offset) {
@@ -45,4 +45,4 @@ std::vector<WatchPiece> MakePieces(const std::vector<WatchedRecord>& records,
   return pieces;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

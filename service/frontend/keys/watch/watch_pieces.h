@@ -15,7 +15,7 @@
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/keys/watch/watch_memory.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 struct WatchPiece {
   // Null if there are none.
@@ -41,4 +41,4 @@ std::vector<WatchPiece> MakePieces(const std::vector<WatchedRecord>& records,
                                    const EntryMaker& maker, size_t entries_max,
                                    WatchMemory* memory);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

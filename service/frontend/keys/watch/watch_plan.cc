@@ -8,7 +8,7 @@
 #include "base/plant.h"
 #include "quorum/v1/key.pb.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // The tail checks only the position of the first page, and later ones may have lost records.
@@ -109,4 +109,4 @@ std::optional<WatchPlan::Message> WatchPlan::Next(bool heartbeat, std::vector<Th
   return Message{grpc::ByteBuffer(slices.data(), slices.size()), std::move(page)};
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -21,7 +21,7 @@
 #include "service/frontend/keys/table/key_tokens.h"
 #include "service/frontend/keys/watch/watch_pieces.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class WatchPlan {
  public:
@@ -89,4 +89,4 @@ class WatchPlan {
   bool synced_ = false;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -9,7 +9,7 @@
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/tail_codec.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // So many partitions read pages at a time. Each waits until the client's stream has taken its last
@@ -367,4 +367,4 @@ void WatchSources::Close() {
   watchers_.Leave(spec_.topic->id, spec_.partitions.size());
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -30,7 +30,7 @@
 #include "service/frontend/keys/watch/watchers.h"
 #include "service/frontend/read/tail_window.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class WatchSources : public std::enable_shared_from_this<WatchSources> {
  public:
@@ -117,4 +117,4 @@ class WatchSources : public std::enable_shared_from_this<WatchSources> {
   size_t filtered_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -2,7 +2,7 @@
 
 #include "service/frontend/read/reading.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // The memory of a watch for each partition.
@@ -59,4 +59,4 @@ void Watchers::AddStats(KeyStats* stats) const {
   }
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

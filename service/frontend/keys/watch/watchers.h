@@ -19,7 +19,7 @@
 #include "service/frontend/keys/watch/watch_memory.h"
 #include "service/rpc/key_stats.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class Watchers {
  public:
@@ -54,4 +54,4 @@ class Watchers {
   std::map<TopicId, Topic> topics_ ABSL_GUARDED_BY(mutex_);
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

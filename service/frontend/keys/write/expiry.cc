@@ -6,7 +6,7 @@
 #include "base/plant.h"
 #include "service/frontend/keys/table/key_records.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // A sweep is spread over at most so many steps.
@@ -184,4 +184,4 @@ void Expiry::AddStats(KeyStats* stats) const {
   }
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -32,7 +32,7 @@
 #include "service/frontend/keys/write/turns.h"
 #include "service/rpc/key_stats.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class Expiry : public std::enable_shared_from_this<Expiry> {
  public:
@@ -86,4 +86,4 @@ class Expiry : public std::enable_shared_from_this<Expiry> {
   uint64_t expiries_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

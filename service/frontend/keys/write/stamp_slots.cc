@@ -4,7 +4,7 @@
 
 #include "base/plant.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // The controller may be the node that is down, so the stock of ids must last. A burst leaves ids
@@ -125,4 +125,4 @@ void StampSlots::ForgetDeletedTopics() {
   live_topics_ = topics_.size();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

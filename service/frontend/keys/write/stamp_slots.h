@@ -37,7 +37,7 @@
 #include "base/mutex.h"
 #include "base/time.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class StampSlots {
  public:
@@ -154,4 +154,4 @@ class StampSlots {
   uint64_t last_ticket_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -10,7 +10,7 @@
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/keys/table/tenants.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // What a Txn does to the rows of one tenant.
@@ -61,4 +61,4 @@ std::optional<CallError> CheckTenantLimit(const v1::TxnRequest& txn, const KeyTa
   return std::nullopt;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

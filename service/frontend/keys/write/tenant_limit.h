@@ -13,10 +13,10 @@
 #include "service/frontend/keys/table/key_table.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // QUOTA_EXCEEDED for the first tenant that has no room. The Txn must have passed Txn::Check.
 std::optional<CallError> CheckTenantLimit(const v1::TxnRequest& txn, const KeyTable& table,
                                           uint64_t limit);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

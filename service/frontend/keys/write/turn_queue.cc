@@ -4,7 +4,7 @@
 
 #include "base/plant.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr Duration kTurnTime = std::chrono::seconds(1);
@@ -58,4 +58,4 @@ void TurnQueue::Advance(MonoTime now, TurnAnswers* answers) {
   }
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

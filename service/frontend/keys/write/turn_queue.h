@@ -25,7 +25,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 struct TurnWaiter {
   std::function<bool()> cancelled;
@@ -78,4 +78,4 @@ class TurnQueue {
   size_t width_ = 1;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

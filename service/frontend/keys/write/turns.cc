@@ -10,7 +10,7 @@
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/routing/partition_lookup.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr Duration kLookPause = std::chrono::milliseconds(100);
@@ -277,4 +277,4 @@ size_t Turns::waiters() const {
   return count;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

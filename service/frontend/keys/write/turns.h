@@ -29,7 +29,7 @@
 #include "service/frontend/keys/write/turn_queue.h"
 #include "service/frontend/keys/write/txn.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 class Turns : public std::enable_shared_from_this<Turns> {
  public:
@@ -109,4 +109,4 @@ class Turns : public std::enable_shared_from_this<Turns> {
   bool ticks_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

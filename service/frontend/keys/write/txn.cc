@@ -13,7 +13,7 @@
 #include "service/frontend/write/wire_records.h"
 #include "service/rpc/call_deadline.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using Condition = v1::TxnRequest::Condition;
@@ -357,4 +357,4 @@ v1::TxnResponse Txn::Response(PartitionId partition, OffsetAndEpoch base) const 
   return response;
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

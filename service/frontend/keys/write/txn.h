@@ -23,7 +23,7 @@
 #include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_error.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // Why no put can have this key; null if one can.
 const char* FindWrittenKeyFault(const std::string& key);
@@ -89,4 +89,4 @@ class Txn {
   bool names_lists_ = false;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -15,7 +15,7 @@
 #include "service/frontend/routing/routed_call.h"
 #include "service/frontend/write/append_result.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // The attempt is always in one of four states, and waits there for one completion:
@@ -267,4 +267,4 @@ void StartAttempt(KeyTables& tables, Turns& turns, TxnAttempt attempt) {
   std::make_shared<LocalTxn>(tables, turns, std::move(attempt))->Start();
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -27,7 +27,7 @@
 #include "service/frontend/keys/write/txn.h"
 #include "service/frontend/routing/call_options.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // The references must live until `done` has run.
 struct TxnAttempt {
@@ -44,4 +44,4 @@ struct TxnAttempt {
 
 void StartAttempt(KeyTables& tables, Turns& turns, TxnAttempt attempt);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

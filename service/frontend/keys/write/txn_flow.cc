@@ -12,7 +12,7 @@
 #include "service/frontend/routing/routed_call.h"
 #include "service/frontend/write/init_producer.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 // In the metadata of COMMIT_UNKNOWN.
@@ -333,4 +333,4 @@ void StartTxn(TxnParts& shared, const CallOptions& options, KeyWrite write) {
   FindKeyTopic(parts, options, TopicAskedBy(kept->txn.request()), start, refuse);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

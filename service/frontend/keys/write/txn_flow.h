@@ -23,7 +23,7 @@
 #include "service/frontend/routing/call_options.h"
 #include "service/rpc/peer_calls.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 
 // The objects that all writes of keys on a node share. Must outlive the gRPC server.
 struct TxnParts {
@@ -50,4 +50,4 @@ struct KeyWrite {
 
 void StartTxn(TxnParts& shared, const CallOptions& options, KeyWrite write);
 
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -127,13 +127,13 @@ TEST(CommitTest, AWriteThatGetsNoSlotInTimeIsRefused) {
   const PartitionId id = cluster.Create("cfg");
   const int node = cluster.Beside(id);
   cluster.world().calls.SetDelay([](NodeId /*from*/, NodeId /*to*/, const std::string& path) {
-    return path == transport::PathOf<v1::CommitRequest>() ? milliseconds(3'000) : Duration::zero();
+    return path == PathOf<v1::CommitRequest>() ? milliseconds(3'000) : Duration::zero();
   });
   const auto slow = cluster.Send<v1::PutResponse>(node, PutOf("cfg", "k/", "slow"));
   cluster.RunFor(milliseconds(100));
   const auto late = cluster.Send<v1::PutResponse>(node, PutOf("cfg", "k/", "late"), seconds(1));
   EXPECT_EQ(cluster.Await(late).reason(), "REQUEST_TIMED_OUT");
-  EXPECT_TRUE(transport::IsRefused(transport::RpcStatusOf(*late->status)));
+  EXPECT_TRUE(IsRefused(RpcStatusOf(*late->status)));
   EXPECT_EQ(cluster.Await(slow).reason(), "OK");
   cluster.RunFor(seconds(5));
   EXPECT_EQ(cluster.CountStored(id, "late"), 0);
@@ -143,7 +143,7 @@ TEST(CommitTest, ASlowAttemptIsNotStartedOver) {
   KeyCluster cluster;
   const int node = cluster.Beside(cluster.Create("cfg"));
   cluster.world().calls.SetDelay([](NodeId /*from*/, NodeId /*to*/, const std::string& path) {
-    return path == transport::PathOf<v1::CommitRequest>() ? milliseconds(8'000) : Duration::zero();
+    return path == PathOf<v1::CommitRequest>() ? milliseconds(8'000) : Duration::zero();
   });
   EXPECT_EQ(cluster.Call(node, PutOf("cfg", "k/", "v")).reason(), "OK");
   EXPECT_EQ(cluster.stats(node).repeated_writes, 0u);
@@ -174,7 +174,7 @@ TEST(CommitTest, OnlyAVersionRefusesARetry) {
       const std::string first = cluster.Call(node, request).reason();
       request.set_retry(true);
       const grpc::Status retried = *cluster.Call(node, request).status;
-      const auto final = transport::MetadataText(transport::RpcStatusOf(retried), "final");
+      const auto final = MetadataText(RpcStatusOf(retried), "final");
       return absl::StrCat(first, " ", ReasonOf(retried), final.has_value() ? " final" : "");
     };
     v1::CommitRequest request = CommitOf(id, "lost", 6);
@@ -223,7 +223,7 @@ TEST(CommitTest, NeedsAWholeStampWithoutAName) {
     EXPECT_EQ(cluster.Call(1, request).reason(), "INVALID_REQUEST");
 }
 
-using Slots = transport::StampSlots;
+using Slots = frontend::StampSlots;
 
 TEST(StampSlotsTest, TheLowestFreeSlotCountsUpUntilItNeedsANewId) {
   int64_t ids = 0;

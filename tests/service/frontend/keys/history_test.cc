@@ -41,7 +41,7 @@ class HistoryCluster : public KeyCluster {
   std::string CountSince(int64_t time_ms) {
     v1::HistoryRequest request;
     request.set_topic("cfg");
-    transport::EncodeTime(time_ms, request.mutable_since());
+    EncodeTime(time_ms, request.mutable_since());
     for (int count = 0;;) {
       const auto page = Await(Send<v1::HistoryResponse>(Beside(id), request));
       if (page.reason() != "OK") return page.reason();
@@ -228,8 +228,8 @@ TEST(HistoryTest, AWriterCannotHideARecordByItsTimestamp) {
 }
 
 TEST(TableSizeTest, ASampleFollowsPutsAndDeletions) {
-  transport::TableSize exact;
-  transport::TableSize sampled(/*keys_max=*/2'000);
+  frontend::TableSize exact;
+  frontend::TableSize sampled(/*keys_max=*/2'000);
   const auto apply = [&](int end, std::optional<absl::string_view> value) {
     for (int i = 0; i < end; ++i) {
       const std::string key = absl::StrCat(100'000 + i);
@@ -242,7 +242,7 @@ TEST(TableSizeTest, ASampleFollowsPutsAndDeletions) {
   };
   const size_t whole = apply(20'000, "value");
   EXPECT_EQ(apply(20'000, "other"), whole);
-  EXPECT_EQ(apply(10'000, std::nullopt), (whole + transport::Tenants::CounterBytes("")) / 2);
+  EXPECT_EQ(apply(10'000, std::nullopt), (whole + frontend::Tenants::CounterBytes("")) / 2);
 }
 
 }  // namespace

@@ -179,8 +179,8 @@ TEST(FairWorkersTest, ABacklogDelaysOtherWorkByOneTask) {
   const WorldTime paused_until = WorldTime::zero();
   const auto scheduler =
       std::make_shared<SimScheduler>(&queue, &clock, &paused_until, Duration::zero(), Prng(1));
-  transport::FairWorkers workers(*scheduler, 1);
-  using Load = transport::FairWorkers::Load;
+  frontend::FairWorkers workers(*scheduler, 1);
+  using Load = frontend::FairWorkers::Load;
   std::string order;
   for (int i = 0; i < 4; ++i)
     workers.Post(TopicId(2), Load::kStreams, [&] { order += "backlog "; });

@@ -17,7 +17,7 @@ using std::chrono::seconds;
 
 std::string ReasonOf(const grpc::Status& status) {
   if (status.ok()) return "OK";
-  const auto info = transport::ErrorInfoOf(transport::RpcStatusOf(status));
+  const auto info = ErrorInfoOf(RpcStatusOf(status));
   return info.has_value() ? info->reason() : status.error_message();
 }
 
@@ -183,7 +183,7 @@ std::string KeyCluster::Fill(const std::string& topic, int first, int end,
 Mirror& KeyCluster::Watch(int node, const v1::WatchRequest& request) {
   Mirror& mirror = mirrors_.emplace_back();
   mirror.stream =
-      world().calls.Dial(NodeId(node))->NewStream(transport::PathOf<v1::WatchRequest>(), "");
+      world().calls.Dial(NodeId(node))->NewStream(PathOf<v1::WatchRequest>(), "");
   const auto on_message = [&mirror](grpc::ByteBuffer bytes) {
     v1::WatchResponse message;
     CHECK(grpc::SerializationTraits<v1::WatchResponse>::Deserialize(&bytes, &message).ok());
@@ -201,7 +201,7 @@ Mirror& KeyCluster::Watch(int node, const v1::WatchRequest& request) {
   };
   CHECK(
       mirror.stream->Start({on_message, [&mirror](const grpc::Status& end) { mirror.end = end; }}));
-  mirror.stream->Write(transport::Serialized(request));
+  mirror.stream->Write(Serialized(request));
   mirror.stream->CloseWrites();
   mirror.Resume();
   return mirror;

@@ -36,7 +36,7 @@ struct Answer {
 struct Mirror {
   void Resume();
 
-  std::shared_ptr<transport::PeerStream> stream;
+  std::shared_ptr<PeerStream> stream;
   std::map<std::string, std::string> rows;
   std::vector<v1::KeyEntry> entries;
   std::string token;
@@ -76,7 +76,7 @@ class KeyCluster {
   std::shared_ptr<const Answer<Response>> Send(int node, const Request& request,
                                                Duration timeout = std::chrono::seconds(10)) {
     const auto answer = std::make_shared<Answer<Response>>();
-    transport::CallUnary<Response>(
+    CallUnary<Response>(
         *world().calls.Dial(NodeId(node)), "", request, timeout,
         [answer](const grpc::Status& status, Response response) { *answer = {status, response}; });
     return answer;
@@ -106,7 +106,7 @@ class KeyCluster {
   void RunUntil(const std::function<bool()>& holds);
   SimNode& node(int id) { return cluster_.node(id); }
   World& world() { return cluster_.world(); }
-  transport::KeyStats stats(int id) { return node(id).Frontend().key_stats(); }
+  KeyStats stats(int id) { return node(id).Frontend().key_stats(); }
 
  private:
   std::list<Mirror> mirrors_;

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using std::chrono::seconds;
@@ -70,4 +70,4 @@ TEST_F(LeasesTest, AFullDiskExtendsEachLeaseOnceMore) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -106,7 +106,7 @@ class Flood {
 
   template <typename Response, typename Request>
   void Send(const Request& request, bool counts) {
-    transport::CallUnary<Response>(*cluster_.world().calls.Dial(NodeId(node_)), "", request,
+    CallUnary<Response>(*cluster_.world().calls.Dial(NodeId(node_)), "", request,
                                    kTimeout,
                                    [this, counts](const grpc::Status& status, const Response&) {
                                      if (counts) ++outcomes_[ReasonOf(status)];
@@ -208,7 +208,7 @@ TEST(LimitsTest, AnImpossibleDeadlineGetsNoPatientCallerRefused) {
 }
 
 std::string CauseOf(const grpc::Status& status) {
-  return transport::MetadataText(transport::RpcStatusOf(status), "cause").value_or("");
+  return MetadataText(RpcStatusOf(status), "cause").value_or("");
 }
 
 // All simulated nodes share one process, so a forwarding node would raise the count too.
@@ -216,7 +216,7 @@ void ExpectRefusalsBy(ThrottleCause cause, const SimOptions& options) {
   KeyCluster cluster(options);
   const int follower = cluster.Beside(cluster.Create("cfg"));
   for (int id = 1; id <= 3; ++id) cluster.node(id).SlowDisk(milliseconds(800));
-  const uint64_t before = transport::ThrottledCount(cause);
+  const uint64_t before = ThrottledCount(cause);
   std::vector<std::shared_ptr<const Answer<v1::PutResponse>>> puts;
   for (int i = 0; i < 20; ++i) {
     puts.push_back(
@@ -231,7 +231,7 @@ void ExpectRefusalsBy(ThrottleCause cause, const SimOptions& options) {
     EXPECT_NE(put->status->error_message().find(NameOf(cause)), std::string::npos);
   }
   EXPECT_GT(refused, 0u);
-  EXPECT_EQ(transport::ThrottledCount(cause) - before, refused);
+  EXPECT_EQ(ThrottledCount(cause) - before, refused);
 }
 
 TEST(LimitsTest, AForwardedRefusalNamesItsLimitAndCountsOnce) {

@@ -35,11 +35,11 @@ Answer<Response> Ask(KeyCluster& cluster, int node, const Request& request) {
 }
 
 std::string ReasonIn(const v1::ListOffsetsResponse::Topic& entry) {
-  return ReasonOf(transport::StatusOf(entry.error()));
+  return ReasonOf(StatusOf(entry.error()));
 }
 
 std::string ReasonIn(const v1::AppendBatchResponse::Partition& entry) {
-  return ReasonOf(transport::StatusOf(entry.has_unknown() ? entry.unknown() : entry.refused()));
+  return ReasonOf(StatusOf(entry.has_unknown() ? entry.unknown() : entry.refused()));
 }
 
 v1::AppendBatchRequest BatchFor(const std::string& first, const std::string& second) {

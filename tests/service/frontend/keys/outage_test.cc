@@ -52,7 +52,7 @@ TEST(OutageTest, NoCallWaitsForASilentLeaderMuchLongerThanTheTimeout) {
     EXPECT_EQ(get->reason(), "OK");
     ASSERT_TRUE(append->status.has_value());
     EXPECT_FALSE(append->status->ok() ||
-                 transport::IsRefused(transport::RpcStatusOf(*append->status)));
+                 IsRefused(RpcStatusOf(*append->status)));
     cluster.RunFor(seconds(20));
     EXPECT_EQ(EpochOf(cluster, id).value(), before.value() + 1);
   }
@@ -172,7 +172,7 @@ TEST(OutageTest, WatchersThatOpenDuringWritesOrOutliveAReplicaOpenNoRelayOfTheir
   const int node = cluster.Beside(id, /*with_replica=*/false);
   const auto relays = std::make_shared<int>(0);
   cluster.world().calls.SetDelay([relays](NodeId /*from*/, NodeId /*to*/, const std::string& path) {
-    *relays += path == transport::PathOf<v1::TailRequest>() ? 1 : 0;
+    *relays += path == PathOf<v1::TailRequest>() ? 1 : 0;
     return Duration::zero();
   });
   std::vector<const Mirror*> mirrors;
@@ -252,7 +252,7 @@ TEST(OutageTest, APlannedMoveFailsNoUnstampedWrite) {
   const PartitionId id = cluster.Create("cfg");
   const int leader = cluster.LeaderOf(id);
   cluster.world().calls.SetDelay([](NodeId /*from*/, NodeId /*to*/, const std::string& path) {
-    return path == transport::PathOf<v1::AppendBatchRequest>() ? milliseconds(2'000)
+    return path == PathOf<v1::AppendBatchRequest>() ? milliseconds(2'000)
                                                                : Duration::zero();
   });
   const auto append = SendAppend(cluster, cluster.Beside(id));

@@ -76,15 +76,15 @@ v1::CommitRequest StampedOnce(const v1::TxnRequest& txn) {
 // Such as "1 of 0,1": the named condition, and all false ones.
 template <typename Response>
 std::string FalseConditionsOf(const Answer<Response>& answer) {
-  const google::rpc::Status error = transport::RpcStatusOf(*answer.status);
-  if (answer.reason() != "CONDITION_FAILED" || !transport::IsRefused(error)) return answer.reason();
-  return absl::StrCat(transport::MetadataText(error, "condition").value_or("?"), " of ",
-                      transport::MetadataText(error, "false_conditions").value_or("one"));
+  const google::rpc::Status error = RpcStatusOf(*answer.status);
+  if (answer.reason() != "CONDITION_FAILED" || !IsRefused(error)) return answer.reason();
+  return absl::StrCat(MetadataText(error, "condition").value_or("?"), " of ",
+                      MetadataText(error, "false_conditions").value_or("one"));
 }
 
 Offset LogEndOf(const Answer<v1::TxnResponse>& answer) {
   return Offset(
-      transport::MetadataNumber(transport::RpcStatusOf(*answer.status), "log_end").value_or(0));
+      MetadataNumber(RpcStatusOf(*answer.status), "log_end").value_or(0));
 }
 
 TEST(OwnerTest, OnlyThePresentOwnerWrites) {

@@ -31,7 +31,7 @@ class SharedReadIndexTest : public testing::Test {
 
   std::shared_ptr<const Answer<v1::GetKeyResponse>> Get(Duration timeout) {
     v1::GetKeyRequest request = GetOf("t", "k");
-    transport::EncodeDuration(timeout, request.mutable_timeout());
+    EncodeDuration(timeout, request.mutable_timeout());
     return cluster_.Send<v1::GetKeyResponse>(follower_, request, seconds(60));
   }
 

@@ -10,7 +10,7 @@
 
 #include "base/prng.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 constexpr size_t kLimit = 1'000;
@@ -369,4 +369,4 @@ TEST(TableMemoryTest, EachOfAThousandGreedyTopicsGetsALockAndAllFitTheLimit) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -27,7 +27,7 @@ using ::testing::IsEmpty;
 
 constexpr size_t kTenantLimit = 10'000;
 
-std::vector<std::string> NamesAndKeys(const std::vector<transport::TenantSize>& tenants) {
+std::vector<std::string> NamesAndKeys(const std::vector<frontend::TenantSize>& tenants) {
   std::vector<std::string> rows;
   rows.reserve(tenants.size());
   for (const auto& tenant : tenants) rows.push_back(absl::StrCat(tenant.name, "=", tenant.keys));
@@ -66,8 +66,8 @@ class TenantCluster : public KeyCluster {
     for (int n = 1; n <= 3; ++n) failed += Call(n, request).response.entries().empty() ? 1 : 0;
     return failed;
   }
-  struct Report : transport::TopicKeyStats::Partition {
-    std::vector<transport::TenantSize> largest_tenants;
+  struct Report : TopicKeyStats::Partition {
+    std::vector<frontend::TenantSize> largest_tenants;
   };
   // After a refresh of the leader's table.
   Report Table() {
@@ -88,7 +88,7 @@ class TenantCluster : public KeyCluster {
 };
 
 TEST(TenantsTest, ATenantEndsAtTheFirstSlashAfterTheFirstByte) {
-  transport::Tenants tenants;
+  frontend::Tenants tenants;
   for (const char* key : {"a/", "a/b/c", "/a/b", "a", "/a", "/", ""}) tenants.ResizeRow(key, 0, 10);
   EXPECT_THAT(NamesAndKeys(tenants.Largest()), ElementsAre("=4", "a=2", "/a=1"));
   tenants.ResizeRow(std::string(1'000, 'n') + "/", 0, 100);
@@ -96,7 +96,7 @@ TEST(TenantsTest, ATenantEndsAtTheFirstSlashAfterTheFirstByte) {
 }
 
 TEST(TenantsTest, TheLargestFiveFollowEachChangeAndEmptyCountersGo) {
-  transport::Tenants tenants;
+  frontend::Tenants tenants;
   std::map<std::string, size_t> rows;
   const auto resize = [&](const std::string& key, size_t bytes) {
     tenants.ResizeRow(key, rows[key], bytes);
@@ -108,7 +108,7 @@ TEST(TenantsTest, TheLargestFiveFollowEachChangeAndEmptyCountersGo) {
   EXPECT_THAT(resize("6/x", 5), ElementsAre("2=2", "5=1", "4=1", "3=1", "1=1"));
   EXPECT_THAT(resize("5/x", 0), ElementsAre("2=2", "4=1", "3=1", "1=1", "6=1"));
   EXPECT_EQ(tenants.BytesOf("2"), 50u);
-  EXPECT_EQ(tenants.bytes(), 5 * transport::Tenants::CounterBytes("1"));
+  EXPECT_EQ(tenants.bytes(), 5 * frontend::Tenants::CounterBytes("1"));
   for (const auto& [key, bytes] : rows) resize(key, 0);
   EXPECT_THAT(resize("absent/x", 0), IsEmpty());
   EXPECT_EQ(tenants.bytes(), 0u);
@@ -118,11 +118,11 @@ TEST(TenantsTest, ATableAndItsEstimateCountTheCounters) {
   TenantCluster cluster;
   ASSERT_EQ(cluster.Put("a/1", 10).reason(), "OK");
   ASSERT_EQ(cluster.Put("a/1", 100).reason(), "OK");
-  const size_t counter = transport::Tenants::CounterBytes("a");
+  const size_t counter = frontend::Tenants::CounterBytes("a");
   const auto table = cluster.Table();
   EXPECT_EQ(table.bytes, table.largest_tenants.at(0).bytes + counter);
 
-  transport::TableSize estimate;
+  frontend::TableSize estimate;
   const auto apply = [&estimate](const char* key, std::optional<absl::string_view> value) {
     estimate.Apply({{}, {}, 0, key, value, {}});
     return estimate.bytes();
@@ -168,7 +168,7 @@ TEST(TenantsTest, ValuesGrowUpToTwiceTheLimitAndAlwaysShrink) {
   const auto refused = cluster.Put("k/new", 1'000);
   ASSERT_EQ(refused.reason(), "QUOTA_EXCEEDED");
   EXPECT_THAT(refused.status->error_message(), HasSubstr("tenant.bytes=10000"));
-  EXPECT_EQ(transport::MetadataText(transport::RpcStatusOf(*refused.status), "tenant"), "k");
+  EXPECT_EQ(MetadataText(RpcStatusOf(*refused.status), "tenant"), "k");
   EXPECT_EQ(cluster.Put("k/0", 11'000).reason(), "OK");
   EXPECT_EQ(cluster.Put("k/1", 2'000).reason(), "QUOTA_EXCEEDED");
   EXPECT_EQ(cluster.CountStored(cluster.id, std::string(2'000, 'v')), 0);

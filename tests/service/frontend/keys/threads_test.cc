@@ -21,7 +21,7 @@
 #include "service/transport/runtime/poller_scheduler.h"
 #include "tests/service/transport/common/fakes.h"
 
-namespace quorum::transport {
+namespace quorum::frontend {
 namespace {
 
 using std::chrono::milliseconds;
@@ -288,4 +288,4 @@ TEST_F(KeyThreadsTest, WritersWatchersAndExpiryRunSideBySide) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum::frontend

@@ -46,7 +46,7 @@ class TurnsTest : public ::testing::Test {
     v1::AwaitTurnRequest request;
     request.set_topic("locks");
     request.set_key(key);
-    transport::EncodeDuration(waited, request.mutable_waited());
+    EncodeDuration(waited, request.mutable_waited());
     return request;
   }
 
@@ -105,9 +105,9 @@ TEST_F(TurnsTest, AWaiterForAFreeLockIsCalledAtOnceAndItsTurnEndsWithoutATimer) 
   Join(0);
   EXPECT_THAT(Called(), ElementsAre(0));
   const auto refused = cluster_.Call(leader_, AcquireOf(v1::TURN_YIELD));
-  const google::rpc::Status error = transport::RpcStatusOf(*refused.status);
-  EXPECT_EQ(transport::MetadataNumber(error, "condition"), 0);
-  EXPECT_TRUE(transport::IsRefused(error));
+  const google::rpc::Status error = RpcStatusOf(*refused.status);
+  EXPECT_EQ(MetadataNumber(error, "condition"), 0);
+  EXPECT_TRUE(IsRefused(error));
   cluster_.RunFor(seconds(1));
   EXPECT_EQ(Acquire(v1::TURN_YIELD), "OK");
 }
@@ -117,11 +117,11 @@ TEST_F(TurnsTest, AWaitEndsAtItsTimeoutOrAfterTwoSeconds) {
   for (const int timeout_ms : {0, 300, 5'000}) {
     for (int node = 1; node <= 4; ++node) {
       v1::AwaitTurnRequest request = WaitOf(seconds(0));
-      transport::EncodeDuration(milliseconds(timeout_ms), request.mutable_timeout());
+      EncodeDuration(milliseconds(timeout_ms), request.mutable_timeout());
       const WorldTime due = cluster_.world().queue.now() + milliseconds(std::min(timeout_ms, 2000));
       // Await may run on to a later event, so the completion reads the time.
       std::optional<WorldTime> ended;
-      transport::CallUnary<v1::AwaitTurnResponse>(
+      CallUnary<v1::AwaitTurnResponse>(
           *cluster_.world().calls.Dial(NodeId(node)), "", request, seconds(10),
           [&](const grpc::Status& status, const v1::AwaitTurnResponse& response) {
             EXPECT_EQ(ReasonOf(status), "OK");
@@ -151,7 +151,7 @@ TEST_F(TurnsTest, AnUnusedTurnCallsTwiceAsManyAndAUsedOneReturnsToOne) {
 TEST_F(TurnsTest, AWaiterThatHasCancelledIsSkipped) {
   ASSERT_EQ(Acquire(v1::TURN_YIELD), "OK");
   const std::shared_ptr<SimChannel> channel = cluster_.world().calls.Dial(NodeId(leader_));
-  transport::CallUnary<v1::AwaitTurnResponse>(*channel, "", WaitOf(seconds(9)), seconds(10),
+  CallUnary<v1::AwaitTurnResponse>(*channel, "", WaitOf(seconds(9)), seconds(10),
                                               [](const grpc::Status&, const auto&) {});
   Join(1);
   channel->Reset();
@@ -230,11 +230,11 @@ TEST_F(TurnsTest, AFullTopicDropsLoneSharedPlacesAndThenThrottles) {
     }
   }
   ASSERT_EQ(cluster_.Call(leader_, AcquireOf(v1::TURN_YIELD, "busy/")).reason(), "OK");
-  for (size_t i = 0; i < transport::Turns::kPlacesMax; ++i) {
+  for (size_t i = 0; i < frontend::Turns::kPlacesMax; ++i) {
     Send(leader_, WaitOf(seconds(0), "busy/"));
   }
   cluster_.RunFor(milliseconds(100));
-  EXPECT_EQ(cluster_.stats(leader_).lock_waiters, transport::Turns::kPlacesMax);
+  EXPECT_EQ(cluster_.stats(leader_).lock_waiters, frontend::Turns::kPlacesMax);
   EXPECT_EQ(cluster_.Await(Send(follower_, WaitOf(seconds(0)))).reason(), "THROTTLED");
   Release();
   EXPECT_EQ(Acquire(v1::TURN_YIELD), "OK");

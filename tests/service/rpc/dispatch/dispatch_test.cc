@@ -31,7 +31,7 @@
 #include "service/rpc/dispatch/request_parser.h"
 #include "service/shard/api/shard_config.h"
 
-namespace quorum::transport {
+namespace quorum {
 namespace {
 
 using google::protobuf::Descriptor;
@@ -372,4 +372,4 @@ TEST(RequestParserTest, EachCutOfARequestIsJudgedAsProtobufJudgesIt) {
 }
 
 }  // namespace
-}  // namespace quorum::transport
+}  // namespace quorum
