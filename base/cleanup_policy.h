@@ -8,7 +8,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
-#include <tuple>
 
 #include "base/key_hash.h"
 #include "base/lead_settings.h"
@@ -64,15 +63,7 @@ struct CleanupPolicy {
     return std::max(history_bytes, 3 * image_bytes);
   }
 
-  friend bool operator==(const CleanupPolicy& a, const CleanupPolicy& b) {
-    return std::tie(a.kind, a.retention_ms, a.retention_bytes, a.segment_bytes, a.compaction_lag_ms,
-                    a.lead, a.partitioner, a.leases_keys, a.history_ms, a.history_bytes,
-                    a.deletion_protection, a.tenant_bytes) ==
-           std::tie(b.kind, b.retention_ms, b.retention_bytes, b.segment_bytes, b.compaction_lag_ms,
-                    b.lead, b.partitioner, b.leases_keys, b.history_ms, b.history_bytes,
-                    b.deletion_protection, b.tenant_bytes);
-  }
-  friend bool operator!=(const CleanupPolicy& a, const CleanupPolicy& b) { return !(a == b); }
+  bool operator==(const CleanupPolicy&) const = default;
 };
 
 }  // namespace quorum

@@ -22,8 +22,7 @@ struct Digest {
   // 64 hexadecimal digits, as sha256sum prints them.
   std::string ToHex() const;
 
-  friend bool operator==(const Digest& a, const Digest& b) { return a.value == b.value; }
-  friend bool operator!=(const Digest& a, const Digest& b) { return !(a == b); }
+  bool operator==(const Digest&) const = default;
   friend bool operator<(const Digest& a, const Digest& b) { return a.bytes() < b.bytes(); }
 };
 

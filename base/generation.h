@@ -40,9 +40,7 @@ struct ReportedPartition {
   // The voters that it should have if the catalog does not know it. At least one.
   std::vector<ReplicaKey> voters;
 
-  friend bool operator==(const ReportedPartition& a, const ReportedPartition& b) {
-    return a.partition == b.partition && a.recovered_in == b.recovered_in && a.voters == b.voters;
-  }
+  bool operator==(const ReportedPartition&) const = default;
 };
 
 // The facts of recoveries that the catalog must learn. `quorumd recover apply` stores them in the
@@ -54,9 +52,7 @@ struct RecoveryReport {
 
   bool empty() const { return lost.empty() && partitions.empty(); }
 
-  friend bool operator==(const RecoveryReport& a, const RecoveryReport& b) {
-    return a.lost == b.lost && a.partitions == b.partitions;
-  }
+  bool operator==(const RecoveryReport&) const = default;
 };
 
 }  // namespace quorum

@@ -11,7 +11,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <tuple>
 
 #include "base/ids.h"
 
@@ -29,10 +28,7 @@ struct OwnershipGrant {
   // The random id of the member's process.
   uint64_t instance = 0;
 
-  friend bool operator==(const OwnershipGrant& a, const OwnershipGrant& b) {
-    return std::tie(a.token, a.leader_epoch, a.instance) ==
-           std::tie(b.token, b.leader_epoch, b.instance);
-  }
+  bool operator==(const OwnershipGrant&) const = default;
 };
 
 // The producer id and producer epoch to which a name is bound.
@@ -40,10 +36,7 @@ struct BoundProducer {
   int64_t id = 0;
   int32_t epoch = 0;
 
-  friend bool operator==(const BoundProducer& a, const BoundProducer& b) {
-    return a.id == b.id && a.epoch == b.epoch;
-  }
-  friend bool operator!=(const BoundProducer& a, const BoundProducer& b) { return !(a == b); }
+  bool operator==(const BoundProducer&) const = default;
 };
 
 // The producer that may write to a partition under a name.
@@ -53,9 +46,7 @@ struct NameHolder {
   // or the grant is older than a recovery from a lost majority.
   std::optional<OwnershipGrant> grant;
 
-  friend bool operator==(const NameHolder& a, const NameHolder& b) {
-    return a.producer == b.producer && a.grant == b.grant;
-  }
+  bool operator==(const NameHolder&) const = default;
 };
 
 // Asks for a grant, on the condition that nobody else was bound meanwhile.

@@ -6,11 +6,11 @@
 
 #pragma once
 
+#include <compare>
 #include <cstdint>
 #include <optional>
 #include <ostream>
 #include <string>
-#include <tuple>
 #include <utility>
 
 #include "absl/strings/string_view.h"
@@ -59,12 +59,7 @@ class Offset {
 
   constexpr int64_t value() const { return value_; }
 
-  friend constexpr bool operator==(Offset a, Offset b) { return a.value_ == b.value_; }
-  friend constexpr bool operator!=(Offset a, Offset b) { return a.value_ != b.value_; }
-  friend constexpr bool operator<(Offset a, Offset b) { return a.value_ < b.value_; }
-  friend constexpr bool operator<=(Offset a, Offset b) { return a.value_ <= b.value_; }
-  friend constexpr bool operator>(Offset a, Offset b) { return a.value_ > b.value_; }
-  friend constexpr bool operator>=(Offset a, Offset b) { return a.value_ >= b.value_; }
+  auto operator<=>(const Offset&) const = default;
   friend constexpr Offset operator+(Offset a, int64_t records) {
     return Offset(a.value_ + records);
   }
@@ -101,13 +96,7 @@ struct DirectoryId {
   // Reads those 16 bytes. Empty if there are more or fewer, or if they are all zero.
   static std::optional<DirectoryId> FromBytes(absl::string_view bytes);
 
-  friend constexpr bool operator==(const DirectoryId& a, const DirectoryId& b) {
-    return a.high == b.high && a.low == b.low;
-  }
-  friend constexpr bool operator!=(const DirectoryId& a, const DirectoryId& b) { return !(a == b); }
-  friend constexpr bool operator<(const DirectoryId& a, const DirectoryId& b) {
-    return a.high != b.high ? a.high < b.high : a.low < b.low;
-  }
+  auto operator<=>(const DirectoryId&) const = default;
   template <typename H>
   friend H AbslHashValue(H state, const DirectoryId& a) {
     return H::combine(std::move(state), a.high, a.low);
@@ -122,13 +111,7 @@ struct ReplicaKey {
   NodeId id;
   DirectoryId directory;
 
-  friend constexpr bool operator==(const ReplicaKey& a, const ReplicaKey& b) {
-    return a.id == b.id && a.directory == b.directory;
-  }
-  friend constexpr bool operator!=(const ReplicaKey& a, const ReplicaKey& b) { return !(a == b); }
-  friend constexpr bool operator<(const ReplicaKey& a, const ReplicaKey& b) {
-    return a.id != b.id ? a.id < b.id : a.directory < b.directory;
-  }
+  auto operator<=>(const ReplicaKey&) const = default;
   template <typename H>
   friend H AbslHashValue(H state, const ReplicaKey& a) {
     return H::combine(std::move(state), a.id, a.directory);
@@ -143,13 +126,7 @@ struct PartitionId {
   TopicId topic;
   uint32_t index = 0;
 
-  friend constexpr bool operator==(const PartitionId& a, const PartitionId& b) {
-    return a.topic == b.topic && a.index == b.index;
-  }
-  friend constexpr bool operator!=(const PartitionId& a, const PartitionId& b) { return !(a == b); }
-  friend constexpr bool operator<(const PartitionId& a, const PartitionId& b) {
-    return a.topic != b.topic ? a.topic < b.topic : a.index < b.index;
-  }
+  auto operator<=>(const PartitionId&) const = default;
   template <typename H>
   friend H AbslHashValue(H state, const PartitionId& a) {
     return H::combine(std::move(state), a.topic, a.index);
@@ -167,17 +144,10 @@ struct OffsetAndEpoch {
   Offset offset;
   Epoch epoch;
 
-  friend constexpr bool operator==(const OffsetAndEpoch& a, const OffsetAndEpoch& b) {
-    return a.offset == b.offset && a.epoch == b.epoch;
-  }
-  friend constexpr bool operator!=(const OffsetAndEpoch& a, const OffsetAndEpoch& b) {
-    return !(a == b);
-  }
-  friend constexpr bool operator<(const OffsetAndEpoch& a, const OffsetAndEpoch& b) {
-    return a.epoch != b.epoch ? a.epoch < b.epoch : a.offset < b.offset;
-  }
-  friend constexpr bool operator>=(const OffsetAndEpoch& a, const OffsetAndEpoch& b) {
-    return !(a < b);
+  bool operator==(const OffsetAndEpoch&) const = default;
+  // The epoch decides first, so the default would be wrong.
+  constexpr std::strong_ordering operator<=>(const OffsetAndEpoch& other) const {
+    return epoch != other.epoch ? epoch <=> other.epoch : offset <=> other.offset;
   }
 };
 

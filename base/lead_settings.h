@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <tuple>
 
 namespace quorum {
 
@@ -27,11 +26,7 @@ struct LeadSettings {
            grace_ms <= timeout_ms && standbys <= kLeadStandbysMax;
   }
 
-  friend bool operator==(const LeadSettings& a, const LeadSettings& b) {
-    return std::tie(a.timeout_ms, a.grace_ms, a.standbys) ==
-           std::tie(b.timeout_ms, b.grace_ms, b.standbys);
-  }
-  friend bool operator!=(const LeadSettings& a, const LeadSettings& b) { return !(a == b); }
+  bool operator==(const LeadSettings&) const = default;
 };
 
 }  // namespace quorum

@@ -43,10 +43,7 @@ struct ImageId {
   // True for the image with which a restored partition is born. The real one has not come yet.
   bool IsAwaited() const { return kind == ImageKind::kRestored && !IsStored(); }
 
-  friend bool operator==(const ImageId& a, const ImageId& b) {
-    return std::tie(a.end, a.kind, a.size, a.digest) == std::tie(b.end, b.kind, b.size, b.digest);
-  }
-  friend bool operator!=(const ImageId& a, const ImageId& b) { return !(a == b); }
+  bool operator==(const ImageId&) const = default;
   friend bool operator<(const ImageId& a, const ImageId& b) {
     return std::tie(a.end, a.kind, a.size, a.digest) < std::tie(b.end, b.kind, b.size, b.digest);
   }
@@ -58,9 +55,7 @@ struct ImageOffer {
   // Only for a fold: its rules (format_level.h).
   uint32_t fold_version = 0;
 
-  friend bool operator==(const ImageOffer& a, const ImageOffer& b) {
-    return std::tie(a.image, a.fold_version) == std::tie(b.image, b.fold_version);
-  }
+  bool operator==(const ImageOffer&) const = default;
 };
 
 struct Adoption {
@@ -69,9 +64,7 @@ struct Adoption {
   Offset start;
   ImageId image;
 
-  friend bool operator==(const Adoption& a, const Adoption& b) {
-    return std::tie(a.start, a.image) == std::tie(b.start, b.image);
-  }
+  bool operator==(const Adoption&) const = default;
 };
 
 // A LogPoint is always the only record of its batch.
@@ -85,10 +78,7 @@ struct LogPoint {
   // All replicas count on from there.
   uint64_t bytes_before = 0;
 
-  friend bool operator==(const LogPoint& a, const LogPoint& b) {
-    return std::tie(a.time_ms, a.offer, a.adopt, a.bytes_before) ==
-           std::tie(b.time_ms, b.offer, b.adopt, b.bytes_before);
-  }
+  bool operator==(const LogPoint&) const = default;
 };
 
 }  // namespace quorum

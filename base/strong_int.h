@@ -7,6 +7,7 @@
 
 #pragma once
 
+#include <compare>
 #include <cstddef>
 #include <functional>
 #include <ostream>
@@ -24,12 +25,7 @@ class StrongInt {
 
   constexpr Rep value() const { return value_; }
 
-  friend constexpr bool operator==(StrongInt a, StrongInt b) { return a.value_ == b.value_; }
-  friend constexpr bool operator!=(StrongInt a, StrongInt b) { return a.value_ != b.value_; }
-  friend constexpr bool operator<(StrongInt a, StrongInt b) { return a.value_ < b.value_; }
-  friend constexpr bool operator<=(StrongInt a, StrongInt b) { return a.value_ <= b.value_; }
-  friend constexpr bool operator>(StrongInt a, StrongInt b) { return a.value_ > b.value_; }
-  friend constexpr bool operator>=(StrongInt a, StrongInt b) { return a.value_ >= b.value_; }
+  auto operator<=>(const StrongInt&) const = default;
 
   friend std::ostream& operator<<(std::ostream& out, StrongInt a) { return out << a.value_; }
 

@@ -6,13 +6,13 @@
 
 #pragma once
 
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
-#include <tuple>
 #include <vector>
 
 #include "absl/strings/string_view.h"
@@ -32,9 +32,7 @@ struct AclEntry {
   // A pattern; empty for a cluster-wide role.
   std::string topic = {};
 
-  auto fields() const { return std::tie(principal, role, topic); }
-  friend bool operator==(const AclEntry& a, const AclEntry& b) { return a.fields() == b.fields(); }
-  friend bool operator<(const AclEntry& a, const AclEntry& b) { return a.fields() < b.fields(); }
+  auto operator<=>(const AclEntry&) const = default;
 };
 
 // A static token (static_token.h). Its holder is the principal `token:NAME`.
@@ -45,8 +43,7 @@ struct Token {
   std::optional<int64_t> expires_ms = std::nullopt;
 
   bool IsExpired(int64_t now_ms) const { return expires_ms.has_value() && now_ms >= *expires_ms; }
-  auto fields() const { return std::tie(name, digest, expires_ms); }
-  friend bool operator==(const Token& a, const Token& b) { return a.fields() == b.fields(); }
+  bool operator==(const Token&) const = default;
 };
 
 // The limits of each principal that matches the pattern, per node. An absent limit is no limit.
@@ -56,10 +53,7 @@ struct Quota {
   std::optional<uint64_t> read_bytes_per_second = std::nullopt;
   std::optional<uint32_t> calls_max = std::nullopt;
 
-  auto fields() const {
-    return std::tie(principal, write_bytes_per_second, read_bytes_per_second, calls_max);
-  }
-  friend bool operator==(const Quota& a, const Quota& b) { return a.fields() == b.fields(); }
+  bool operator==(const Quota&) const = default;
 };
 
 // The limit on the total partitions of all topics that match the pattern.
@@ -67,9 +61,7 @@ struct TopicQuota {
   std::string topic;
   uint32_t partitions_max = 0;
 
-  friend bool operator==(const TopicQuota& a, const TopicQuota& b) {
-    return a.topic == b.topic && a.partitions_max == b.partitions_max;
-  }
+  bool operator==(const TopicQuota&) const = default;
 };
 
 // All entries of a cluster. The key of each map is the first field of its value.

@@ -28,11 +28,7 @@ struct ElectionState {
   // (generation.h). The replica stays quarantined until it gives up its log.
   bool superseded = false;
 
-  friend bool operator==(const ElectionState& a, const ElectionState& b) {
-    return a.epoch == b.epoch && a.leader == b.leader && a.voted == b.voted &&
-           a.promised_end == b.promised_end && a.superseded == b.superseded;
-  }
-  friend bool operator!=(const ElectionState& a, const ElectionState& b) { return !(a == b); }
+  bool operator==(const ElectionState&) const = default;
 };
 
 inline std::ostream& operator<<(std::ostream& out, const ElectionState& state) {

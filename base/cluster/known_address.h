@@ -20,10 +20,7 @@ struct KnownAddress {
   // Orders the addresses that one process has announced; the highest is the newest.
   uint64_t version = 0;
 
-  friend bool operator==(const KnownAddress& a, const KnownAddress& b) {
-    return a.key == b.key && a.incarnation == b.incarnation && a.address == b.address &&
-           a.version == b.version;
-  }
+  bool operator==(const KnownAddress&) const = default;
 };
 
 }  // namespace quorum

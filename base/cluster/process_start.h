@@ -30,10 +30,7 @@ struct StartId {
   // Drawn at random by each start.
   uint64_t nonce = 0;
 
-  friend bool operator==(const StartId& a, const StartId& b) {
-    return a.number == b.number && a.nonce == b.nonce;
-  }
-  friend bool operator!=(const StartId& a, const StartId& b) { return !(a == b); }
+  bool operator==(const StartId&) const = default;
   friend std::ostream& operator<<(std::ostream& out, const StartId& start) {
     return out << "start " << start.number;
   }

@@ -29,9 +29,7 @@ struct Voter {
   // host:port as the voter set records it; empty if the catalog has the address.
   std::string endpoint;
 
-  friend bool operator==(const Voter& a, const Voter& b) {
-    return a.key == b.key && a.endpoint == b.endpoint;
-  }
+  bool operator==(const Voter&) const = default;
 };
 
 class VoterSet {
@@ -74,10 +72,7 @@ class VoterSet {
   Offset plan_version() const { return plan_version_; }
   VoterSet WithPlanVersion(Offset version) const;
 
-  friend bool operator==(const VoterSet& a, const VoterSet& b) {
-    return a.voters_ == b.voters_ && a.plan_version_ == b.plan_version_;
-  }
-  friend bool operator!=(const VoterSet& a, const VoterSet& b) { return !(a == b); }
+  bool operator==(const VoterSet&) const = default;
 
  private:
   std::vector<Voter> voters_;

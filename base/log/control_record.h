@@ -31,18 +31,14 @@ struct LeaderChange {
   std::vector<ReplicaKey> voters;
   std::vector<ReplicaKey> granting_voters;
 
-  friend bool operator==(const LeaderChange& a, const LeaderChange& b) {
-    return a.leader == b.leader && a.voters == b.voters && a.granting_voters == b.granting_voters;
-  }
+  bool operator==(const LeaderChange&) const = default;
 };
 
 // A voter set. It applies from the moment it is appended, committed or not (KIP-853).
 struct VotersRecord {
   VoterSet voters;
 
-  friend bool operator==(const VotersRecord& a, const VotersRecord& b) {
-    return a.voters == b.voters;
-  }
+  bool operator==(const VotersRecord&) const = default;
 };
 
 // The lowest id of a named producer. The controller gives out the ids below.
@@ -62,10 +58,7 @@ struct ProducerBinding {
   // Present in a grant (grant.h), which is a kind of its own in the log.
   std::optional<uint64_t> instance = std::nullopt;
 
-  friend bool operator==(const ProducerBinding& a, const ProducerBinding& b) {
-    return a.name == b.name && a.producer_id == b.producer_id &&
-           a.producer_epoch == b.producer_epoch && a.instance == b.instance;
-  }
+  bool operator==(const ProducerBinding&) const = default;
 };
 
 // The audit record of a recovery from a lost majority. The log before its batch is the copy of one
@@ -76,9 +69,7 @@ struct RecoveryRecord {
   // The digest of the plan file.
   Digest plan;
 
-  friend bool operator==(const RecoveryRecord& a, const RecoveryRecord& b) {
-    return a.old_voters == b.old_voters && a.lost == b.lost && a.plan == b.plan;
-  }
+  bool operator==(const RecoveryRecord&) const = default;
 };
 
 using ControlRecord =

@@ -34,10 +34,7 @@ struct ProducerBatch {
   uint32_t record_count = 0;
   Offset base_offset;
 
-  friend bool operator==(const ProducerBatch& a, const ProducerBatch& b) {
-    return a.epoch == b.epoch && a.base_sequence == b.base_sequence &&
-           a.record_count == b.record_count && a.base_offset == b.base_offset;
-  }
+  bool operator==(const ProducerBatch&) const = default;
 };
 
 // The state of a producer, computed from the log below some offset.
@@ -57,12 +54,7 @@ struct ProducerState {
   // Present if the newest binding of the name is a grant.
   std::optional<OwnershipGrant> grant = std::nullopt;
 
-  friend bool operator==(const ProducerState& a, const ProducerState& b) {
-    return a.id == b.id && a.epoch == b.epoch && a.next_sequence == b.next_sequence &&
-           a.name == b.name && a.last_offset == b.last_offset &&
-           a.last_timestamp_ms == b.last_timestamp_ms && a.batches == b.batches &&
-           a.grant == b.grant;
-  }
+  bool operator==(const ProducerState&) const = default;
 };
 
 // The offset up to which the producer states were computed, and the other values that are needed to

@@ -59,9 +59,7 @@ struct ProducerStamp {
   // and base_sequence + record_count <= kSequenceLimit.
   int64_t base_sequence = 0;
 
-  friend bool operator==(const ProducerStamp& a, const ProducerStamp& b) {
-    return a.id == b.id && a.epoch == b.epoch && a.base_sequence == b.base_sequence;
-  }
+  bool operator==(const ProducerStamp&) const = default;
 };
 
 // The content of a batch that has no place in a log yet.

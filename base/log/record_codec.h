@@ -30,9 +30,7 @@ struct RecordHeader {
   // An absent value is different from an empty one.
   std::optional<std::string> value;
 
-  friend bool operator==(const RecordHeader& a, const RecordHeader& b) {
-    return a.name == b.name && a.value == b.value;
-  }
+  bool operator==(const RecordHeader&) const = default;
 };
 
 // The fields of a record that a writer sets.
@@ -46,10 +44,7 @@ struct RecordFields {
   // Absent: the time at which the batch was made.
   std::optional<int64_t> timestamp_ms;
 
-  friend bool operator==(const RecordFields& a, const RecordFields& b) {
-    return a.key == b.key && a.value == b.value && a.headers == b.headers &&
-           a.timestamp_ms == b.timestamp_ms;
-  }
+  bool operator==(const RecordFields&) const = default;
 };
 
 // Collects the records of one batch, in order.

@@ -44,9 +44,7 @@ struct Holding {
   // The grant record's epoch. Compared only when a rejoining member reports what it owns.
   Epoch leader_epoch = {};
 
-  friend bool operator==(const Holding& a, const Holding& b) {
-    return a.partition == b.partition && a.token == b.token && a.leader_epoch == b.leader_epoch;
-  }
+  bool operator==(const Holding&) const = default;
 };
 
 }  // namespace quorum::lead

@@ -10,7 +10,6 @@
 #pragma once
 
 #include <optional>
-#include <tuple>
 #include <variant>
 #include <vector>
 
@@ -85,9 +84,7 @@ struct PointDigest {
   Offset point;
   uint64_t digest = 0;
 
-  friend bool operator==(const PointDigest& a, const PointDigest& b) {
-    return std::tie(a.point, a.digest) == std::tie(b.point, b.digest);
-  }
+  bool operator==(const PointDigest&) const = default;
 };
 
 // The facts of a follower that its leader needs to move the start of the log, or to change the
@@ -103,11 +100,7 @@ struct ReplicaReport {
   // The log of the follower rests on a restored image, which it holds.
   bool restored = false;
 
-  friend bool operator==(const ReplicaReport& a, const ReplicaReport& b) {
-    return std::tie(a.log, a.image, a.reached_by, a.restored) ==
-           std::tie(b.log, b.image, b.reached_by, b.restored);
-  }
-  friend bool operator!=(const ReplicaReport& a, const ReplicaReport& b) { return !(a == b); }
+  bool operator==(const ReplicaReport&) const = default;
 };
 
 // How far a replica has come with replacing a log that it cannot use.

@@ -10,7 +10,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <tuple>
 #include <vector>
 
 #include "base/ids.h"
@@ -32,11 +31,7 @@ struct VoterPlan {
     return std::find(assignment.begin(), assignment.end(), key) != assignment.end();
   }
 
-  friend bool operator==(const VoterPlan& a, const VoterPlan& b) {
-    return std::tie(a.assignment, a.version, a.leaving, a.unfit) ==
-           std::tie(b.assignment, b.version, b.leaving, b.unfit);
-  }
-  friend bool operator!=(const VoterPlan& a, const VoterPlan& b) { return !(a == b); }
+  bool operator==(const VoterPlan&) const = default;
 };
 
 struct PlanWait {

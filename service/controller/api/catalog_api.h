@@ -72,9 +72,7 @@ struct NodeEndpoint {
   std::string listener;
   std::string address;
 
-  friend bool operator==(const NodeEndpoint& a, const NodeEndpoint& b) {
-    return a.listener == b.listener && a.address == b.address;
-  }
+  bool operator==(const NodeEndpoint&) const = default;
 };
 
 // The process that registered last under a node id.

@@ -40,10 +40,7 @@ struct Survey {
   // The moves that count against the limits.
   size_t moves = 0;
 
-  friend bool operator==(const Survey& a, const Survey& b) {
-    return a.live == b.live && a.weak == b.weak && a.steady == b.steady && a.overdue == b.overdue &&
-           a.metadata_voters == b.metadata_voters && a.moves == b.moves;
-  }
+  bool operator==(const Survey&) const = default;
 };
 
 struct Arrangement {

@@ -46,11 +46,7 @@ struct Broker {
   // The failure domain of the node. Empty: the node is a domain of its own.
   std::string rack = {};
 
-  friend bool operator==(const Broker& a, const Broker& b) {
-    return a.key == b.key && a.incarnation == b.incarnation && a.endpoints == b.endpoints &&
-           a.software_version == b.software_version && a.format_level == b.format_level &&
-           a.rack == b.rack;
-  }
+  bool operator==(const Broker&) const = default;
 };
 
 // The end of a data directory.

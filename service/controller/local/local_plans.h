@@ -49,9 +49,7 @@ class LocalPlans : CatalogUser {
     // Replicas whose data directory is permanently lost.
     std::vector<ReplicaKey> unfit;
 
-    friend bool operator==(const SentPlan& a, const SentPlan& b) {
-      return a.version == b.version && a.moving == b.moving && a.unfit == b.unfit;
-    }
+    bool operator==(const SentPlan&) const = default;
   };
 
   bool ShouldDeleteReplica(const PartitionPlan& plan) const;

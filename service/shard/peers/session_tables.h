@@ -5,6 +5,7 @@
 
 #pragma once
 
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -29,9 +30,7 @@ namespace quorum::shard {
 struct LinkKey {
   ReplicaKey peer;
   Lane lane;
-  friend bool operator<(const LinkKey& a, const LinkKey& b) {
-    return a.peer != b.peer ? a.peer < b.peer : a.lane < b.lane;
-  }
+  auto operator<=>(const LinkKey&) const = default;
 };
 
 // The follower and the first lane of a leader's session. Two data directories of one node id may
@@ -40,9 +39,7 @@ struct LinkKey {
 struct SessionKey {
   ReplicaKey follower;
   Lane lane;
-  friend bool operator<(const SessionKey& a, const SessionKey& b) {
-    return a.follower != b.follower ? a.follower < b.follower : a.lane < b.lane;
-  }
+  auto operator<=>(const SessionKey&) const = default;
 };
 
 // The sessions in which others fetch from this shard.

@@ -24,6 +24,7 @@
 
 #pragma once
 
+#include <compare>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -77,9 +78,7 @@ class SessionOracle : public NetworkObserver {
     NodeId follower;
     NodeId leader;
     Lane lane;
-    friend bool operator<(const Link& a, const Link& b) {
-      return std::tie(a.follower, a.leader, a.lane) < std::tie(b.follower, b.leader, b.lane);
-    }
+    auto operator<=>(const Link&) const = default;
   };
   struct Session {
     uint64_t id = 0;
