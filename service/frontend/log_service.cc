@@ -191,10 +191,9 @@ class AppendCall final : public Exchange {
   }
 
   void Serve(ServerCall& call, size_t /*parsed_bytes*/, UnaryResponder* answer) override {
-    CallOptions options;
-    std::optional<CallError> error = ReadOptions(parts_, call, request_.message, &options);
-    if (error.has_value()) return answer->Finish(error->Refused().ToGrpc());
-    kServe(parts_, request_, options, &response_, answer);
+    auto options = ReadOptions(parts_, call, request_.message);
+    if (!options) return answer->Finish(options.error().Refused().ToGrpc());
+    kServe(parts_, request_, *options, &response_, answer);
   }
 
   grpc::ByteBuffer TakeResponse(const RequestReader& reader) override {

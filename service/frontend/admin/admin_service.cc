@@ -1,6 +1,7 @@
 #include "service/frontend/admin/admin_service.h"
 
 #include <algorithm>
+#include <expected>
 #include <memory>
 #include <optional>
 #include <string>
@@ -67,50 +68,54 @@ CallError TooManySettings() {
   return InvalidField("config", absl::StrCat("at most ", kSettingsMax, " settings"));
 }
 
-std::optional<CallError> DecodeCreation(const v1::CreateTopicRequest& request,
-                                        controller::TopicCreation* creation) {
-  creation->name = request.name();
-  if (request.has_partitions()) creation->partitions = request.partitions();
-  if (request.has_replicas()) creation->replicas = request.replicas();
-  if (request.has_replace_topic_id()) creation->replaces = TopicId(request.replace_topic_id());
-  creation->after_epoch = Epoch(request.after_epoch());
-  creation->backup_digest = request.backup_digest();
-  creation->allow_absent_nodes = request.allow_absent_nodes();
-  if (request.config().size() > kSettingsMax) return TooManySettings();
-  for (const auto& [name, value] : request.config()) creation->config[name] = value;
-  if (request.origins().empty()) return std::nullopt;
-  if (creation->partitions > kOriginsMax) {
-    return InvalidField("partitions", absl::StrCat("at most ", kOriginsMax));
+std::expected<controller::TopicCreation, CallError> DecodeCreation(
+    const v1::CreateTopicRequest& request) {
+  controller::TopicCreation creation;
+  creation.name = request.name();
+  if (request.has_partitions()) creation.partitions = request.partitions();
+  if (request.has_replicas()) creation.replicas = request.replicas();
+  if (request.has_replace_topic_id()) creation.replaces = TopicId(request.replace_topic_id());
+  creation.after_epoch = Epoch(request.after_epoch());
+  creation.backup_digest = request.backup_digest();
+  creation.allow_absent_nodes = request.allow_absent_nodes();
+  if (request.config().size() > kSettingsMax) return std::unexpected(TooManySettings());
+  for (const auto& [name, value] : request.config()) creation.config[name] = value;
+  if (request.origins().empty()) return creation;
+  if (creation.partitions > kOriginsMax) {
+    return std::unexpected(InvalidField("partitions", absl::StrCat("at most ", kOriginsMax)));
   }
-  creation->origins.resize(creation->partitions);
+  creation.origins.resize(creation.partitions);
   for (const v1::PartitionOrigin& origin : request.origins()) {
-    if (!origin.has_partition() || origin.partition() >= creation->partitions ||
-        creation->origins[origin.partition()].has_value()) {
-      return InvalidField("origins", "each must name a partition of the topic, and none twice");
+    if (!origin.has_partition() || origin.partition() >= creation.partitions ||
+        creation.origins[origin.partition()].has_value()) {
+      return std::unexpected(
+          InvalidField("origins", "each must name a partition of the topic, and none twice"));
     }
-    creation->origins[origin.partition()] =
+    creation.origins[origin.partition()] =
         OffsetAndEpoch{Offset(origin.offset()), Epoch(origin.epoch())};
   }
-  return std::nullopt;
+  return creation;
 }
 
-std::optional<CallError> DecodeAlteration(const v1::AlterTopicRequest& request,
-                                          controller::TopicAlteration* alteration) {
-  alteration->name = request.name();
-  if (request.has_topic_id()) alteration->id = TopicId(request.topic_id());
-  if (request.has_partitions()) alteration->partitions = request.partitions();
-  if (request.has_replicas()) alteration->replicas = request.replicas();
+std::expected<controller::TopicAlteration, CallError> DecodeAlteration(
+    const v1::AlterTopicRequest& request) {
+  controller::TopicAlteration alteration;
+  alteration.name = request.name();
+  if (request.has_topic_id()) alteration.id = TopicId(request.topic_id());
+  if (request.has_partitions()) alteration.partitions = request.partitions();
+  if (request.has_replicas()) alteration.replicas = request.replicas();
   if (request.config().size() + static_cast<size_t>(request.remove_config_size()) > kSettingsMax) {
-    return TooManySettings();
+    return std::unexpected(TooManySettings());
   }
-  for (const auto& [name, value] : request.config()) alteration->config[name] = value;
+  for (const auto& [name, value] : request.config()) alteration.config[name] = value;
   for (const std::string& name : request.remove_config()) {
     if (request.config().contains(name)) {
-      return InvalidField("remove_config", absl::StrCat(name, " is also in config: name it once"));
+      return std::unexpected(
+          InvalidField("remove_config", absl::StrCat(name, " is also in config: name it once")));
     }
-    alteration->config[name] = "";
+    alteration.config[name] = "";
   }
-  return std::nullopt;
+  return alteration;
 }
 
 // The page token is the last name of the page before.
@@ -148,12 +153,12 @@ auto TopicEncoder(const LeaderHints& hints) {
 }
 
 void ServeCreateTopic(const ClientCall<v1::CreateTopicRequest, v1::CreateTopicResponse>& call) {
-  controller::TopicCreation creation;
-  if (const auto error = DecodeCreation(call.request, &creation)) return call.Fail(*error);
+  const auto creation = DecodeCreation(call.request);
+  if (!creation) return call.Fail(creation.error());
   ChangeSteps<v1::CreateTopicResponse> steps;
   steps.topic = call.request.name();
   steps.encode = TopicEncoder<v1::CreateTopicResponse>(call.parts.hints);
-  ChangeCatalog(call, creation, std::move(steps));
+  ChangeCatalog(call, *creation, std::move(steps));
 }
 
 void ServeDeleteTopic(const ClientCall<v1::DeleteTopicRequest, v1::DeleteTopicResponse>& call) {
@@ -169,12 +174,12 @@ void ServeDeleteTopic(const ClientCall<v1::DeleteTopicRequest, v1::DeleteTopicRe
 }
 
 void ServeAlterTopic(const ClientCall<v1::AlterTopicRequest, v1::AlterTopicResponse>& call) {
-  controller::TopicAlteration alteration;
-  if (const auto error = DecodeAlteration(call.request, &alteration)) return call.Fail(*error);
+  const auto alteration = DecodeAlteration(call.request);
+  if (!alteration) return call.Fail(alteration.error());
   ChangeSteps<v1::AlterTopicResponse> steps;
   steps.topic = call.request.name();
   steps.encode = TopicEncoder<v1::AlterTopicResponse>(call.parts.hints);
-  ChangeCatalog(call, alteration, std::move(steps));
+  ChangeCatalog(call, *alteration, std::move(steps));
 }
 
 void ServeListTopics(const ClientCall<v1::ListTopicsRequest, v1::ListTopicsResponse>& call) {

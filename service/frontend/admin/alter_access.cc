@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <expected>
 #include <optional>
 #include <string>
 #include <utility>
@@ -27,24 +28,23 @@ access::AclEntry DecodeGrant(const v1::AccessGrant& grant) {
   return access::AclEntry{grant.principal(), static_cast<access::Role>(role), grant.topic()};
 }
 
-std::optional<CallError> DecodeToken(const v1::StaticToken& message, int index,
-                                     access::Token* token) {
+std::expected<access::Token, CallError> DecodeToken(const v1::StaticToken& message, int index) {
   const std::string field = absl::StrCat("put_tokens[", index, "]");
   const std::optional<Digest> digest = Digest::FromBytes(message.sha256());
   if (!digest.has_value()) {
-    return InvalidField(absl::StrCat(field, ".sha256"),
-                        "must be the 32 bytes of the SHA-256 of the token's text");
+    return std::unexpected(InvalidField(absl::StrCat(field, ".sha256"),
+                                        "must be the 32 bytes of the SHA-256 of the token's text"));
   }
-  *token = access::Token{message.name(), *digest};
-  if (!message.has_expire_time()) return std::nullopt;
+  access::Token token{message.name(), *digest};
+  if (!message.has_expire_time()) return token;
   const int64_t seconds = message.expire_time().seconds();
   const int32_t nanos = message.expire_time().nanos();
   if (seconds < 0 || seconds > access::kExpiryMsMax / 1000 || nanos < 0 || nanos > 999'999'999) {
-    return InvalidField(absl::StrCat(field, ".expire_time"),
-                        "must be a valid time in the years 1970 to 9999");
+    return std::unexpected(InvalidField(absl::StrCat(field, ".expire_time"),
+                                        "must be a valid time in the years 1970 to 9999"));
   }
-  token->expires_ms = std::min(seconds * 1000 + nanos / 1'000'000, access::kExpiryMsMax);
-  return std::nullopt;
+  token.expires_ms = std::min(seconds * 1000 + nanos / 1'000'000, access::kExpiryMsMax);
+  return token;
 }
 
 access::Quota DecodeQuota(const v1::PrincipalQuota& message) {
@@ -60,28 +60,30 @@ access::Quota DecodeQuota(const v1::PrincipalQuota& message) {
 }
 
 // The request's budget (dispatch/methods.cc) bounds what is copied here.
-std::optional<CallError> DecodeChange(const v1::AlterAccessRequest& request,
-                                      access::Change* change) {
-  for (const auto& grant : request.put_grants()) change->put_grants.push_back(DecodeGrant(grant));
+std::expected<access::Change, CallError> DecodeChange(const v1::AlterAccessRequest& request) {
+  access::Change change;
+  for (const auto& grant : request.put_grants()) change.put_grants.push_back(DecodeGrant(grant));
   for (const auto& grant : request.delete_grants()) {
-    change->delete_grants.push_back(DecodeGrant(grant));
+    change.delete_grants.push_back(DecodeGrant(grant));
   }
   for (int i = 0; i < request.put_tokens_size(); ++i) {
-    access::Token& token = change->put_tokens.emplace_back();
-    if (auto error = DecodeToken(request.put_tokens(i), i, &token)) return error;
+    const auto token = DecodeToken(request.put_tokens(i), i);
+    if (!token) return std::unexpected(token.error());
+    change.put_tokens.push_back(*token);
   }
-  change->delete_tokens.assign(request.delete_tokens().begin(), request.delete_tokens().end());
-  for (const auto& quota : request.put_quotas()) change->put_quotas.push_back(DecodeQuota(quota));
-  change->delete_quotas.assign(request.delete_quotas().begin(), request.delete_quotas().end());
+  change.delete_tokens.assign(request.delete_tokens().begin(), request.delete_tokens().end());
+  for (const auto& quota : request.put_quotas()) change.put_quotas.push_back(DecodeQuota(quota));
+  change.delete_quotas.assign(request.delete_quotas().begin(), request.delete_quotas().end());
   for (const auto& quota : request.put_topic_quotas()) {
-    change->put_topic_quotas.push_back({quota.topic(), quota.partitions_max()});
+    change.put_topic_quotas.push_back({quota.topic(), quota.partitions_max()});
   }
-  change->delete_topic_quotas.assign(request.delete_topic_quotas().begin(),
-                                     request.delete_topic_quotas().end());
-  const std::optional<access::ChangeFault> fault = access::FindFault(*change);
-  if (!fault.has_value()) return std::nullopt;
-  if (fault->field.empty()) return CallError(v1::ERROR_REASON_INVALID_REQUEST, fault->why);
-  return InvalidField(fault->field, fault->why);
+  change.delete_topic_quotas.assign(request.delete_topic_quotas().begin(),
+                                    request.delete_topic_quotas().end());
+  const std::optional<access::ChangeFault> fault = access::FindFault(change);
+  if (!fault.has_value()) return change;
+  if (fault->field.empty())
+    return std::unexpected(CallError(v1::ERROR_REASON_INVALID_REQUEST, fault->why));
+  return std::unexpected(InvalidField(fault->field, fault->why));
 }
 
 }  // namespace
@@ -95,8 +97,10 @@ void ServeAlterAccess(const ClientCall<v1::AlterAccessRequest, v1::AlterAccessRe
                   "an ACL change needs TLS on every hop, and this node runs without --tls-dir")
             .Refused());
   }
+  auto change = DecodeChange(call.request);
+  if (!change) return call.Fail(change.error());
   controller::AccessAlteration alteration;
-  if (auto error = DecodeChange(call.request, &alteration.change)) return call.Fail(*error);
+  alteration.change = *std::move(change);
   alteration.principal = call.options.caller->principal();
   alteration.validate_only = call.request.validate_only();
   ChangeSteps<v1::AlterAccessResponse> steps;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <memory>
 #include <optional>
 #include <set>
@@ -34,36 +35,30 @@ struct NamedChange {
 };
 using NamedChanges = std::vector<NamedChange>;
 
-std::optional<CallError> DecodeReplica(const std::string& field, const v1::ReplicaName& name,
-                                       std::vector<ReplicaKey>* replicas) {
+std::expected<ReplicaKey, CallError> DecodeReplica(const std::string& field,
+                                                   const v1::ReplicaName& name) {
   if (name.node_id() < 1) {
-    return InvalidField(field + ".node_id", "is required, and must be in [1, 2^31)");
+    return std::unexpected(
+        InvalidField(field + ".node_id", "is required, and must be in [1, 2^31)"));
   }
   ReplicaKey key{NodeId(name.node_id()), DirectoryId()};
   if (!name.directory_id().empty()) {
     key.directory = DirectoryId::Parse(name.directory_id()).value_or(DirectoryId());
     if (key.directory == DirectoryId()) {
-      return InvalidField(field + ".directory_id",
-                          "must be empty, or a directory id as DescribeCluster shows it");
+      return std::unexpected(InvalidField(
+          field + ".directory_id", "must be empty, or a directory id as DescribeCluster shows it"));
     }
   }
-  replicas->push_back(key);
-  return std::nullopt;
+  return key;
 }
 
-// Adds the change that `entry` begins to describe. `prefix` leads to its fields in the request.
+// Checks an entry that follows `earlier` ones. `prefix` leads to its fields in the request.
 template <typename Entry>
-std::optional<CallError> AddChange(const std::string& prefix, const std::string& topic,
-                                   const Entry& entry, NamedChanges* changes) {
+std::optional<CallError> CheckEntry(const std::string& prefix, const Entry& entry, size_t earlier) {
   if (!entry.has_partition()) return MissingIndex(prefix + "partition");
-  if (changes->size() == controller::kPlanChangesMax) {
-    return InvalidField(prefix + "partition",
-                        absl::StrCat("at most ", controller::kPlanChangesMax, " in one call"));
-  }
-  NamedChange& added = changes->emplace_back();
-  added.topic = topic;
-  added.change.partition.index = entry.partition();
-  return std::nullopt;
+  if (earlier < controller::kPlanChangesMax) return std::nullopt;
+  return InvalidField(prefix + "partition",
+                      absl::StrCat("at most ", controller::kPlanChangesMax, " in one call"));
 }
 
 std::optional<CallError> CheckNoneTwice(const std::string& field, const NamedChanges& changes) {
@@ -76,60 +71,83 @@ std::optional<CallError> CheckNoneTwice(const std::string& field, const NamedCha
   return std::nullopt;
 }
 
-std::optional<CallError> DecodeAssignment(const v1::AlterQuorumRequest::Partition& entry,
-                                          controller::PlanChange* change) {
+std::expected<controller::PlanChange, CallError> DecodeAssignment(
+    const v1::AlterQuorumRequest::Partition& entry) {
+  controller::PlanChange change;
+  change.partition.index = entry.partition();
   const std::string field = "topics.partitions.target_replicas";
   const auto count = static_cast<size_t>(entry.target_replicas_size());
   if (count < 1 || count > controller::kAssignedMax) {
-    return InvalidField(field, absl::StrCat("must have 1 to ", controller::kAssignedMax,
-                                            " replicas, and has ", count));
+    return std::unexpected(InvalidField(
+        field,
+        absl::StrCat("must have 1 to ", controller::kAssignedMax, " replicas, and has ", count)));
   }
   for (const v1::ReplicaName& name : entry.target_replicas()) {
-    if (auto error = DecodeReplica(field, name, &change->replicas)) return error;
+    const auto replica = DecodeReplica(field, name);
+    if (!replica) return std::unexpected(replica.error());
+    change.replicas.push_back(*replica);
   }
-  if (!entry.has_expected_plan_version()) return std::nullopt;
+  if (!entry.has_expected_plan_version()) return change;
   if (entry.expected_plan_version() < 0) {
-    return InvalidField("topics.partitions.expected_plan_version", "must not be negative");
+    return std::unexpected(
+        InvalidField("topics.partitions.expected_plan_version", "must not be negative"));
   }
-  change->expected_version = Offset(entry.expected_plan_version());
-  return std::nullopt;
+  change.expected_version = Offset(entry.expected_plan_version());
+  return change;
 }
 
-std::optional<CallError> Decode(const v1::AlterQuorumRequest& request, NamedChanges* changes) {
-  if (request.topics().empty()) return InvalidField("topics", "at least one is required");
+std::expected<NamedChanges, CallError> Decode(const v1::AlterQuorumRequest& request) {
+  NamedChanges changes;
+  if (request.topics().empty())
+    return std::unexpected(InvalidField("topics", "at least one is required"));
   for (const v1::AlterQuorumRequest::Topic& topic : request.topics()) {
     if (topic.partitions().empty()) {
-      return InvalidField("topics.partitions", "at least one is required");
+      return std::unexpected(InvalidField("topics.partitions", "at least one is required"));
     }
     for (const v1::AlterQuorumRequest::Partition& entry : topic.partitions()) {
-      if (auto error = AddChange("topics.partitions.", topic.topic(), entry, changes)) return error;
-      if (auto error = DecodeAssignment(entry, &changes->back().change)) return error;
+      if (auto error = CheckEntry("topics.partitions.", entry, changes.size()))
+        return std::unexpected(*error);
+      const auto change = DecodeAssignment(entry);
+      if (!change) return std::unexpected(change.error());
+      changes.push_back({topic.topic(), *change});
     }
   }
-  return CheckNoneTwice("topics.partitions", *changes);
+  if (auto error = CheckNoneTwice("topics.partitions", changes)) return std::unexpected(*error);
+  return changes;
 }
 
 // `Entry` is a VoterChange, or a request with the same fields.
 template <typename Entry>
-std::optional<CallError> DecodeVoter(const std::string& prefix, const Entry& entry, ChangeKind kind,
-                                     NamedChanges* changes) {
-  if (entry.topic().empty()) return InvalidField(prefix + "topic", "is required");
-  if (auto error = AddChange(prefix, entry.topic(), entry, changes)) return error;
-  changes->back().change.kind = kind;
-  return DecodeReplica(prefix + "voter", entry.voter(), &changes->back().change.replicas);
+std::expected<NamedChange, CallError> DecodeVoter(const std::string& prefix, const Entry& entry,
+                                                  ChangeKind kind, size_t earlier) {
+  if (entry.topic().empty()) return std::unexpected(InvalidField(prefix + "topic", "is required"));
+  if (auto error = CheckEntry(prefix, entry, earlier)) return std::unexpected(*error);
+  return DecodeReplica(prefix + "voter", entry.voter()).transform([&](const ReplicaKey& voter) {
+    NamedChange named{entry.topic(), {}};
+    named.change.partition.index = entry.partition();
+    named.change.kind = kind;
+    named.change.replicas = {voter};
+    return named;
+  });
 }
 
 template <typename Request>
-std::optional<CallError> DecodeVoters(const Request& request, ChangeKind kind,
-                                      NamedChanges* changes) {
-  if (request.changes().empty()) return DecodeVoter("", request, kind, changes);
+std::expected<NamedChanges, CallError> DecodeVoters(const Request& request, ChangeKind kind) {
+  if (request.changes().empty()) {
+    return DecodeVoter("", request, kind, 0).transform([](auto one) { return NamedChanges{one}; });
+  }
   if (!request.topic().empty() || request.has_partition() || request.has_voter()) {
-    return InvalidField("changes", "cannot be combined with topic, partition and voter");
+    return std::unexpected(
+        InvalidField("changes", "cannot be combined with topic, partition and voter"));
   }
+  NamedChanges changes;
   for (const v1::VoterChange& entry : request.changes()) {
-    if (auto error = DecodeVoter("changes.", entry, kind, changes)) return error;
+    const auto change = DecodeVoter("changes.", entry, kind, changes.size());
+    if (!change) return std::unexpected(change.error());
+    changes.push_back(*change);
   }
-  return CheckNoneTwice("changes", *changes);
+  if (auto error = CheckNoneTwice("changes", changes)) return std::unexpected(*error);
+  return changes;
 }
 
 // Asks about a topic that this node does not know, under an id that no topic has. The controller
@@ -235,8 +253,9 @@ template <typename Request, typename Response>
 void ChangeVoters(const ClientCall<Request, Response>& call, ChangeKind kind) {
   ClientParts& parts = call.parts;
   const Request& request = call.request;
-  const auto changes = std::make_shared<NamedChanges>();
-  if (auto error = DecodeVoters(request, kind, changes.get())) return call.Fail(*error);
+  auto decoded = DecodeVoters(request, kind);
+  if (!decoded) return call.Fail(decoded.error());
+  const auto changes = Share(*std::move(decoded));
   const bool patient =
       !request.has_timeout() || DecodeDuration(request.timeout()) != Duration::zero();
   CallOptions options = call.options;
@@ -265,8 +284,9 @@ void ChangeVoters(const ClientCall<Request, Response>& call, ChangeKind kind) {
 
 // Answers when the assignments are committed.
 void ServeAlterQuorum(const ClientCall<v1::AlterQuorumRequest, v1::AlterQuorumResponse>& call) {
-  const auto changes = std::make_shared<NamedChanges>();
-  if (auto error = Decode(call.request, changes.get())) return call.Fail(*error);
+  auto decoded = Decode(call.request);
+  if (!decoded) return call.Fail(decoded.error());
+  const auto changes = Share(*std::move(decoded));
   auto steps = StepsOf<v1::AlterQuorumResponse>(call.parts, changes, call.request.validate_only(),
                                                 call.options.deadline);
   steps.encode = [request = call.request](const controller::ControllerResult& result,

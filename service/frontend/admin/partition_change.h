@@ -6,10 +6,10 @@
 // RoutedCall.
 #pragma once
 
+#include <expected>
 #include <memory>
 #include <string>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "service/frontend/routing/client_service.h"
@@ -78,8 +78,8 @@ class PartitionChange : public RoutedCall {
   PartitionChange(ClientParts& parts, const CallOptions& options, Entry entry, bool may_wait)
       : RoutedCall(parts, options, {may_wait, MayRepeat<Request>()}), entry_(std::move(entry)) {}
 
-  std::variant<FoundPartition, CallError> Find() const override {
-    if (!entry_.asked.has_partition()) return MissingIndex("partition");
+  std::expected<FoundPartition, CallError> Find() const override {
+    if (!entry_.asked.has_partition()) return std::unexpected(MissingIndex("partition"));
     return LookUp(parts_, options(), entry_.topic, entry_.asked.partition());
   }
 

@@ -1,8 +1,8 @@
 // RefillReplica passes an operator's command to a quarantined replica. The call goes to the node
 // that the request names, and not to the leader.
+#include <expected>
 #include <memory>
 #include <utility>
-#include <variant>
 
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/admin.pb.h"
@@ -61,17 +61,18 @@ class Refill : public RoutedCall {
   NodeId node() const { return NodeId(request_.node_id()); }
 
   // The result names no partition, so the route knows no leader, and tries only the one node.
-  std::variant<FoundPartition, CallError> Find() const override {
-    if (!request_.has_partition()) return MissingIndex("partition");
+  std::expected<FoundPartition, CallError> Find() const override {
+    if (!request_.has_partition()) return std::unexpected(MissingIndex("partition"));
     const auto found = LookUp(parts_, options(), request_.topic(), request_.partition());
-    if (std::holds_alternative<CallError>(found)) return found;
+    if (!found) return found;
     if (node() != parts_.self.self.id) {
       if (!parts_.addresses.Find(node()).has_value()) {
-        return InvalidField("node_id", "is required, and must name a node of the cluster");
+        return std::unexpected(
+            InvalidField("node_id", "is required, and must name a node of the cluster"));
       }
       if (!options().may_forward) {
-        return InvalidField("node_id",
-                            "names another node: send the call there, or allow forwarding");
+        return std::unexpected(InvalidField(
+            "node_id", "names another node: send the call there, or allow forwarding"));
       }
     }
     return FoundPartition{PartitionId(), {node()}};
@@ -79,8 +80,8 @@ class Refill : public RoutedCall {
 
   void TryHere() override {
     const auto found = LookUp(parts_, options(), request_.topic(), request_.partition());
-    if (const auto* error = std::get_if<CallError>(&found)) return End(error->ToGrpc());
-    const PartitionId id = std::get<FoundPartition>(found).id;
+    if (!found) return End(found.error().ToGrpc());
+    const PartitionId id = found->id;
     shard::RefillCall call{id, [this, self = shared_from_this()](shard::RefillVerdict verdict) {
                              End(StatusOfVerdict(verdict, request_));
                            }};

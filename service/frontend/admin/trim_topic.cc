@@ -1,5 +1,6 @@
 // TrimTopic has the leaders of partitions delete their oldest records. Each partition is routed by
 // itself. Asking twice is harmless, so an attempt with an unknown outcome is repeated.
+#include <expected>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -25,32 +26,34 @@ class PartitionTrim : public PartitionChange<v1::TrimTopicRequest, v1::TrimTopic
  private:
   Offset before() const { return Offset(entry_.asked.before_offset()); }
 
-  std::variant<FoundPartition, CallError> Find() const override {
-    if (!entry_.asked.has_partition()) return MissingIndex("partition");
+  std::expected<FoundPartition, CallError> Find() const override {
+    if (!entry_.asked.has_partition()) return std::unexpected(MissingIndex("partition"));
     if (!entry_.asked.has_before_offset() || before() < Offset(0) || before() >= kOffsetLimit) {
-      return InvalidField("before_offset", "is required, and must be in [0, 2^62)");
+      return std::unexpected(
+          InvalidField("before_offset", "is required, and must be in [0, 2^62)"));
     }
-    std::variant<FoundPartition, CallError> found = PartitionChange::Find();
-    const auto* place = std::get_if<FoundPartition>(&found);
-    if (place == nullptr) return found;
-    if (place->id == kMetadataPartition) {
-      return CallError(v1::ERROR_REASON_INTERNAL_TOPIC,
-                       "the metadata log is compacted automatically: clients cannot trim it");
+    std::expected<FoundPartition, CallError> found = PartitionChange::Find();
+    if (!found) return found;
+    if (found->id == kMetadataPartition) {
+      return std::unexpected(
+          CallError(v1::ERROR_REASON_INTERNAL_TOPIC,
+                    "the metadata log is compacted automatically: clients cannot trim it"));
     }
     // The first lookup fixes the id, so that no later attempt trims a new topic of the same name.
     const TopicId meant =
         entry_.asked.has_topic_id() ? TopicId(entry_.asked.topic_id()) : partition().id.topic;
-    if (meant == place->id.topic || (meant == TopicId() && !entry_.asked.has_topic_id())) {
+    if (meant == found->id.topic || (meant == TopicId() && !entry_.asked.has_topic_id())) {
       return found;
     }
     // Ids rise. So this node's catalog is behind that of the node that has forwarded the call.
-    if (options().forwarded && meant > place->id.topic) return UnknownTopic(parts_, entry_.topic);
-    return CallError(
-               v1::ERROR_REASON_TOPIC_REPLACED,
-               absl::StrCat("the topic ", entry_.topic, " has the id ", place->id.topic.value(),
-                            ", not ", meant.value(), ": look at its offsets before you trim it"))
-        .With("topic", entry_.topic)
-        .With("topic_id", absl::StrCat(place->id.topic.value()));
+    if (options().forwarded && meant > found->id.topic)
+      return std::unexpected(UnknownTopic(parts_, entry_.topic));
+    return std::unexpected(
+        CallError(v1::ERROR_REASON_TOPIC_REPLACED,
+                  absl::StrCat("the topic ", entry_.topic, " has the id ", found->id.topic.value(),
+                               ", not ", meant.value(), ": look at its offsets before you trim it"))
+            .With("topic", entry_.topic)
+            .With("topic_id", absl::StrCat(found->id.topic.value())));
   }
 
   void TryHere() override {

@@ -50,10 +50,11 @@ CommitService::CommitService(KeyService& keys)
   const auto serve = [this, &writes = keys.writes()](const Served& served, size_t parsed_bytes) {
     if (IsConfined(served.context.caller().get())) return served.Finish(NoStampsForTenants());
     const v1::CommitRequest& request = served.request;
-    ClientCall<v1::CommitRequest, v1::CommitResponse> call{served, parts_, {}};
-    auto error = Enter(served.context, request.txn(), parsed_bytes, &call.options);
-    if (!error.has_value()) error = CheckCommit(request);
-    if (error.has_value()) return served.Fail(error->Refused());
+    auto options = Enter(served.context, request.txn(), parsed_bytes);
+    if (!options) return served.Fail(options.error());
+    if (auto error = CheckCommit(request)) return served.Fail(error->Refused());
+    const ClientCall<v1::CommitRequest, v1::CommitResponse> call{served, parts_,
+                                                                 *std::move(options)};
     const ProducerStamp stamp{request.producer().producer_id(), request.producer().producer_epoch(),
                               0};
     StartTxn(writes, call.options,

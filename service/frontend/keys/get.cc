@@ -1,11 +1,11 @@
 #include "service/frontend/keys/get.h"
 
 #include <cstdint>
+#include <expected>
 #include <memory>
 #include <optional>
 #include <string>
 #include <utility>
-#include <variant>
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
@@ -24,15 +24,16 @@ namespace {
 using GetCall = ClientCall<v1::GetRequest, v1::GetResponse>;
 
 // Checks the request as that of a Tail, whose fields have the same names and ranges.
-std::optional<CallError> CheckGet(const v1::GetRequest& request, TailStart* start) {
+std::expected<TailStart, CallError> CheckGet(const v1::GetRequest& request) {
   if (request.key_kind_case() == v1::GetRequest::KEY_KIND_NOT_SET) {
-    return InvalidField("key", "one of key and binary_key is required");
+    return std::unexpected(InvalidField("key", "one of key and binary_key is required"));
   }
   if (request.place_case() == v1::GetRequest::PLACE_NOT_SET) {
-    return InvalidField("partition", "one of partition and partition_count is required");
+    return std::unexpected(
+        InvalidField("partition", "one of partition and partition_count is required"));
   }
   if (request.has_partition_count() && request.partition_count() == 0) {
-    return InvalidField("partition_count", "must be at least 1");
+    return std::unexpected(InvalidField("partition_count", "must be at least 1"));
   }
   v1::TailRequest tail;
   tail.set_topic(request.topic());
@@ -42,7 +43,7 @@ std::optional<CallError> CheckGet(const v1::GetRequest& request, TailStart* star
   if (request.has_topic_id()) tail.set_topic_id(request.topic_id());
   tail.set_min_offset(request.min_offset());
   tail.set_linearizable(!request.stale_ok());
-  return CheckTail(tail, start);
+  return CheckTail(tail);
 }
 
 // With `partition_count`, also sets the partition of `start`.
@@ -50,13 +51,13 @@ std::optional<CallError> CheckTopicOfGet(const GetCall& call, const CallOptions&
                                          TailStart* start) {
   const v1::GetRequest& request = call.request;
   const auto found = LookUp(call.parts, options, request.topic(), 0, TopicIdIn(request));
-  if (const auto* error = std::get_if<CallError>(&found)) return *error;
-  if (std::get<FoundPartition>(found).policy != CleanupPolicy::Kind::kCompact) {
+  if (!found) return found.error();
+  if (found->policy != CleanupPolicy::Kind::kCompact) {
     return CallError(v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
                      "Get needs a topic with cleanup.policy=compact: create one with 'quorumctl "
                      "topic create NAME --keys', or use Tail");
   }
-  FoundPartition named = std::get<FoundPartition>(found);
+  FoundPartition named = *found;
   named.id.index = request.partition();
   if (request.has_partition()) return CheckKeyPlace(named, "partition", KeyIn(request));
   start->partition.index =
@@ -184,8 +185,9 @@ void StartGet(KeyTables& tables, const GetCall& call, const CallOptions& options
 
 void ServeGet(KeyTables& tables, const GetCall& call) {
   const v1::GetRequest& request = call.request;
-  TailStart start;
-  if (const auto error = CheckGet(request, &start)) return call.Fail(*error);
+  const auto checked = CheckGet(request);
+  if (!checked) return call.Fail(checked.error());
+  const TailStart& start = *checked;
   // A count above the known one may mean that this node's metadata lag behind the topic's growth.
   const uint32_t highest =
       request.has_partition() ? request.partition() : request.partition_count() - 1;
@@ -206,8 +208,8 @@ void ServeGetKey(KeyTables& tables, const ClientCall<v1::GetKeyRequest, v1::GetK
   const ServedCall<v1::GetKeyRequest, v1::GetKeyResponse>& served = call;
   const auto get = [&tables, served](const KeyTopic& topic) {
     const auto found = topic.PlaceOf(KeyIn(served.request));
-    if (const auto* error = std::get_if<CallError>(&found)) return served.Fail(*error);
-    const PartitionId id = std::get<FoundPartition>(found).id;
+    if (!found) return served.Fail(found.error());
+    const PartitionId id = found->id;
     served.response->set_topic_id(id.topic.value());
     auto read = [&tables, served, id, options = topic.options](const grpc::Status& status,
                                                                Offset read_index) {

@@ -10,7 +10,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -72,8 +71,8 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
 
   void Start(const std::optional<HistoryToken>& token) {
     auto partitions = topic_.PartitionsOf(filter_.keys);
-    if (const auto* error = std::get_if<CallError>(&partitions)) return call_.Fail(*error);
-    const auto& all = std::get<std::vector<uint32_t>>(partitions);
+    if (!partitions) return call_.Fail(partitions.error());
+    const auto& all = *partitions;
     last_partition_ = all.back();
     at_ = token.value_or(HistoryToken{topic_.view->id, 0, all.front()});
     if (const auto error = CheckTopicId(topic_.options, *topic_.view, at_.topic))

@@ -7,7 +7,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -28,8 +27,8 @@ class ListFlow : public std::enable_shared_from_this<ListFlow> {
   void Start(const KeyTopic& topic) {
     const ListCall& call = call_;
     auto partitions = topic.PartitionsOf(page_.filter);
-    if (const auto* error = std::get_if<CallError>(&partitions)) return call.Fail(*error);
-    partitions_ = std::get<std::vector<uint32_t>>(std::move(partitions));
+    if (!partitions) return call.Fail(partitions.error());
+    partitions_ = *std::move(partitions);
     options_ = topic.options;
     topic_ = topic.view->id;
     call.response->set_topic_id(topic_.value());

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <expected>
 #include <memory>
 #include <optional>
 #include <utility>
-#include <variant>
 
 #include "absl/strings/str_cat.h"
 #include "base/plant.h"
@@ -49,7 +49,7 @@ class RoutedWait final : public RoutedCall {
         call_(call) {}
 
  private:
-  std::variant<FoundPartition, CallError> Find() const override {
+  std::expected<FoundPartition, CallError> Find() const override {
     return FindToAppend(parts_, options(), lock_.topic, lock_.partition.index,
                         lock_.partition.topic);
   }
@@ -129,8 +129,8 @@ void ServeAwaitTurn(TxnParts& shared,
   const auto wait = [&shared, served,
                      since = call.parts.clock.Now() - *waited](const KeyTopic& topic) {
     const auto found = topic.PlaceOf(KeyIn(served.request));
-    if (const auto* error = std::get_if<CallError>(&found)) return served.Fail(*error);
-    const auto& partition = std::get<FoundPartition>(found);
+    if (!found) return served.Fail(found.error());
+    const auto& partition = *found;
     if (!partition.leases_keys) {
       return served.Fail(InvalidField("topic",
                                       "locks need a topic with key.leases=true: create one with "

@@ -2,9 +2,9 @@
 
 #include <chrono>
 #include <cstddef>
+#include <expected>
 #include <memory>
 #include <utility>
-#include <variant>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
@@ -110,7 +110,7 @@ class RoutedBinding : public RoutedCall {
         done_(std::move(done)) {}
 
  private:
-  std::variant<FoundPartition, CallError> Find() const override {
+  std::expected<FoundPartition, CallError> Find() const override {
     return FindToAppend(parts_, options(), target_->topic, entry_.partition, target_->topic_id);
   }
 

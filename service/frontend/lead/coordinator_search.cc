@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <expected>
 #include <optional>
 #include <string>
 #include <type_traits>
 #include <utility>
-#include <variant>
 
 #include "service/frontend/lead/bindings.h"
 #include "service/frontend/lead/lead_relay.h"
@@ -42,7 +42,7 @@ class CoordinatorSearch : public RoutedCall {
   // This node coordinates the topic. Runs on the lead thread.
   virtual void Use(LeadDriver& driver) = 0;
 
-  std::variant<FoundPartition, CallError> Find() const override {
+  std::expected<FoundPartition, CallError> Find() const override {
     return FindToAppend(parts_, options(), topic_, 0, topic_id_);
   }
 

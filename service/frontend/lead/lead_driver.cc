@@ -100,8 +100,8 @@ void LeadDriver::Take(lead::StreamId id, const v1::LeadRequest& request) {
   if (MissingPartitionIn(request, topic_.partition_count).has_value()) return Defer(id, request);
   const std::shared_ptr<ClientStream> stream = members_.at(id).stream;
   auto decoded = DecodeLeadRequest(request, id);
-  if (const auto* error = std::get_if<CallError>(&decoded)) return stream->Fail(*error);
-  Step(std::get<lead::Event>(std::move(decoded)));
+  if (!decoded) return stream->Fail(decoded.error());
+  Step(*std::move(decoded));
   stream->Resume();
 }
 

@@ -1,6 +1,7 @@
 #include "service/frontend/lead/lead_requests.h"
 
 #include <cstddef>
+#include <expected>
 #include <set>
 #include <vector>
 
@@ -86,8 +87,8 @@ std::optional<CallError> CheckJoin(const v1::LeadRequest::Join& join) {
   return std::nullopt;
 }
 
-std::variant<lead::Event, CallError> DecodeLeadRequest(const v1::LeadRequest& request,
-                                                       lead::StreamId stream) {
+std::expected<lead::Event, CallError> DecodeLeadRequest(const v1::LeadRequest& request,
+                                                        lead::StreamId stream) {
   if (request.has_join()) {
     const v1::LeadRequest::Join& join = request.join();
     return lead::Join{stream,          GroupNamed(join.name()), join.member(),
@@ -100,7 +101,7 @@ std::variant<lead::Event, CallError> DecodeLeadRequest(const v1::LeadRequest& re
   }
   if (request.has_release()) {
     const Holdings& released = request.release().partitions();
-    if (auto error = CheckHoldings("release.partitions", released)) return *error;
+    if (auto error = CheckHoldings("release.partitions", released)) return std::unexpected(*error);
     return lead::Release{stream, DecodeHoldings(released)};
   }
   CHECK(request.has_leave());

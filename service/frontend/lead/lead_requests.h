@@ -6,9 +6,9 @@
 #pragma once
 
 #include <cstdint>
+#include <expected>
 #include <optional>
 #include <string>
-#include <variant>
 
 #include "quorum/v1/lead.pb.h"
 #include "service/lead/events.h"
@@ -29,7 +29,7 @@ std::optional<uint32_t> MissingPartitionIn(const v1::LeadRequest& request, uint3
 
 // Returns the event for a message of a member, or the error that ends its stream. The message is a
 // `join` that has passed CheckJoin, a `heartbeat`, `ready`, `release` or `leave`.
-std::variant<lead::Event, CallError> DecodeLeadRequest(const v1::LeadRequest& request,
-                                                       lead::StreamId stream);
+std::expected<lead::Event, CallError> DecodeLeadRequest(const v1::LeadRequest& request,
+                                                        lead::StreamId stream);
 
 }  // namespace quorum::frontend

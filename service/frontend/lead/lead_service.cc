@@ -67,10 +67,9 @@ void LeadService::ServeLead(ServerCall& call, const RequestReader& reader) {
   if (opened == nullptr) return;
   opened->StartMember(reader, [this, &call](const std::shared_ptr<ClientStream>& stream,
                                             const v1::LeadRequest::Join& join) {
-    CallOptions options;
-    const std::optional<CallError> error = ReadOptions(parts_, call, join, &options);
-    if (!error.has_value()) return ConnectMember(drivers_, join, options, stream);
-    drivers_->thread()->Post([stream, error] { stream->Fail(*error); });
+    const auto options = ReadOptions(parts_, call, join);
+    if (options) return ConnectMember(drivers_, join, *options, stream);
+    drivers_->thread()->Post([stream, error = options.error()] { stream->Fail(error); });
   });
 }
 
@@ -89,11 +88,11 @@ void LeadService::ServeWatchOwners(const v1::WatchOwnersRequest& request,
 
 void LeadService::ServeDescribeOwners(
     const ServedCall<v1::DescribeOwnersRequest, v1::DescribeOwnersResponse>& call) {
-  CallOptions options;
-  std::optional<CallError> error = ReadOptions(parts_, call.context, call.request, &options);
-  if (!error.has_value()) error = CheckGroup("", call.request.topic(), call.request.name());
-  if (error.has_value()) return call.Fail(*error);
-  AskForOwners(drivers_, {call, parts_, options});
+  const auto options = ReadOptions(parts_, call.context, call.request);
+  if (!options) return call.Fail(options.error());
+  if (auto error = CheckGroup("", call.request.topic(), call.request.name()))
+    return call.Fail(*error);
+  AskForOwners(drivers_, {call, parts_, *options});
 }
 
 }  // namespace quorum::frontend

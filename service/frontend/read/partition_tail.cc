@@ -43,14 +43,11 @@ PartitionTail::PartitionTail(ReadParts& shared, v1::TailRequest request, CallOpt
 }
 
 void PartitionTail::Open() {
-  TailStart start;
-  std::optional<CallError> error = CheckTail(request_, &start);
-  if (!error.has_value() && !parts_.memory.Take(MemoryUse::kRecords, 1)) {
-    error = NoMemoryForReaders();
-  }
-  if (error.has_value()) return sink_->End(error->ToGrpc());
+  const auto start = CheckTail(request_);
+  if (!start) return sink_->End(start.error().ToGrpc());
+  if (!parts_.memory.Take(MemoryUse::kRecords, 1)) return sink_->End(NoMemoryForReaders().ToGrpc());
   options_.deadline = LongestWait(parts_, options_);
-  LocateReader(parts_, options_, request_.topic(), start,
+  LocateReader(parts_, options_, request_.topic(), *start,
                [self = shared_from_this()](const grpc::Status& status, const TailStart& located) {
                  if (status.ok()) {
                    self->Begin(located);
@@ -152,7 +149,7 @@ bool PartitionTail::MustEnd(bool checks_topic) {
   if (!error.has_value() && checks_topic && parts_.catalog.FindTopic(partition_.topic) == nullptr) {
     const auto found =
         LookUp(parts_, options_, request_.topic(), partition_.index, partition_.topic);
-    if (const auto* gone = std::get_if<CallError>(&found)) error = *gone;
+    if (!found) error = found.error();
   }
   if (error.has_value()) sink_->End(error->ToGrpc());
   return error.has_value();
@@ -278,8 +275,9 @@ void PartitionTail::OnRelayEnded(const grpc::Status& status) {
   if (!rest.has_value()) return sink_->End(status);
   // The relay has asked for its own interval.
   EncodeDuration(reader_->plan().start().progress_interval, rest->mutable_progress_interval());
-  TailStart start;
-  if (CheckTail(*rest, &start).has_value()) return sink_->End(status);
+  const auto checked = CheckTail(*rest);
+  if (!checked) return sink_->End(status);
+  TailStart start = *checked;
   {
     MutexLock lock(&mutex_);
     relay_.reset();

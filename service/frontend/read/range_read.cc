@@ -11,12 +11,12 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <utility>
-#include <variant>
 
 #include "service/frontend/read/handlers.h"
 #include "service/frontend/read/reading.h"
@@ -30,15 +30,16 @@ namespace quorum::frontend {
 namespace {
 
 // Checks the request as that of a Tail, whose fields have the same names and ranges.
-std::optional<CallError> CheckRead(const v1::ReadRequest& request, TailStart* start) {
+std::expected<TailStart, CallError> CheckRead(const v1::ReadRequest& request) {
   if (request.start_case() == v1::ReadRequest::START_NOT_SET) {
-    return InvalidField("start", "one of offset, earliest and resume_token is required");
+    return std::unexpected(
+        InvalidField("start", "one of offset, earliest and resume_token is required"));
   }
   if (request.has_max_records() && request.max_records() < 1) {
-    return InvalidField("max_records", "must be at least 1");
+    return std::unexpected(InvalidField("max_records", "must be at least 1"));
   }
   if (request.has_max_bytes() && request.max_bytes() < 1) {
-    return InvalidField("max_bytes", "must be at least 1");
+    return std::unexpected(InvalidField("max_bytes", "must be at least 1"));
   }
   v1::TailRequest tail;
   tail.set_topic(request.topic());
@@ -53,10 +54,12 @@ std::optional<CallError> CheckRead(const v1::ReadRequest& request, TailStart* st
   tail.set_as_text(request.as_text());
   tail.set_restored_offsets(request.restored_offsets());
   tail.set_linearizable(request.linearizable() || !AcceptsStale(request));
+  auto start = CheckTail(tail);
+  if (!start) return start;
   if (request.has_max_records()) start->records_max = request.max_records();
   start->page.emplace();
   if (request.has_max_bytes()) start->page->bytes_max = static_cast<size_t>(request.max_bytes());
-  return CheckTail(tail, start);
+  return start;
 }
 
 // Turns the messages of one attempt on this node into a page.
@@ -144,7 +147,7 @@ class RangeRead : public RoutedCall {
         start_(start) {}
 
  private:
-  std::variant<FoundPartition, CallError> Find() const override {
+  std::expected<FoundPartition, CallError> Find() const override {
     const std::string& topic = call_.request.topic();
     return LookUp(parts_, options(), topic, call_.request.partition(), start_.partition.topic);
   }
@@ -207,13 +210,12 @@ class RangeRead : public RoutedCall {
 };
 
 void StartRangeRead(ReadParts& shared, const CallOptions& options, PageCall call) {
-  TailStart start;
-  std::optional<CallError> error = CheckRead(call.request, &start);
-  if (!error.has_value() && !call.charge) error = NoMemoryForReaders();
-  if (error.has_value()) return call.finish(error->ToGrpc());
-  start.page->deadline = options.deadline;
-  start.page->may_forward = options.may_forward;
-  LocateReader(shared.parts, options, call.request.topic(), start,
+  auto start = CheckRead(call.request);
+  if (!start) return call.finish(start.error().ToGrpc());
+  if (!call.charge) return call.finish(NoMemoryForReaders().ToGrpc());
+  start->page->deadline = options.deadline;
+  start->page->may_forward = options.may_forward;
+  LocateReader(shared.parts, options, call.request.topic(), *start,
                [&shared, options, call](const grpc::Status& status, const TailStart& located) {
                  if (!status.ok()) return call.finish(status);
                  std::make_shared<RangeRead>(shared, options, call, located)->Start();

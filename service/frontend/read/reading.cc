@@ -4,7 +4,6 @@
 #include <chrono>
 #include <cstddef>
 #include <utility>
-#include <variant>
 
 #include "absl/strings/str_cat.h"
 #include "service/controller/api/catalog_api.h"
@@ -119,8 +118,8 @@ void LocateReader(ClientParts& parts, const CallOptions& options, const std::str
                  done = std::move(done)](const CallOptions& resolved) mutable {
     if (resolved.cancelled()) return done(RoutedCall::Cancelled().ToGrpc(), start);
     const auto found = LookUp(parts, resolved, topic, start.partition.index, start.topic_id);
-    if (const auto* error = std::get_if<CallError>(&found)) return done(error->ToGrpc(), start);
-    start.partition = std::get<FoundPartition>(found).id;
+    if (!found) return done(found.error().ToGrpc(), start);
+    start.partition = found->id;
     if (const auto error = ApplyRestore(parts, &start)) return done(error->ToGrpc(), start);
     if (!start.linearizable) return done(grpc::Status::OK, start);
     AskLeaderWatermark(parts, resolved, topic, start.partition,

@@ -1,5 +1,6 @@
 #include "service/frontend/read/relay_call.h"
 
+#include <expected>
 #include <utility>
 
 #include "base/check.h"
@@ -60,11 +61,10 @@ RelayCall::RelayCall(ClientParts& parts, std::shared_ptr<const Caller> caller,
   }
 }
 
-std::variant<FoundPartition, CallError> RelayCall::Find() const {
+std::expected<FoundPartition, CallError> RelayCall::Find() const {
   auto found =
       LookUp(parts_, options(), request_.topic(), request_.partition(), TopicIdIn(request_));
-  const auto* place = std::get_if<FoundPartition>(&found);
-  had_others_ = had_others_ || (place != nullptr && !IsOnlyHere(*place));
+  had_others_ = had_others_ || (found && !IsOnlyHere(*found));
   return found;
 }
 

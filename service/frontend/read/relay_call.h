@@ -13,6 +13,7 @@
 
 #include <grpcpp/support/byte_buffer.h>
 
+#include <expected>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -52,7 +53,7 @@ class RelayCall : public RoutedCall {
   void Cancel();
 
  private:
-  std::variant<FoundPartition, CallError> Find() const override;
+  std::expected<FoundPartition, CallError> Find() const override;
   void TryHere() override;
   void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override;
   void Answer() override { hooks_.on_end(status_); }

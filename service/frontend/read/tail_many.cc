@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <expected>
 #include <functional>
 #include <map>
 #include <memory>
@@ -85,7 +86,7 @@ class ManyTails final : public Reactor, public std::enable_shared_from_this<Many
   std::optional<CallError> Apply(v1::TailManyRequest* request);
   std::optional<CallError> Add(v1::TailManyRequest::Add* add);
   // Returns the reason why the tail cannot begin.
-  std::optional<CallError> Admit(const v1::TailRequest& request, Slot* slot, CallOptions* options);
+  std::expected<CallOptions, CallError> Admit(const v1::TailRequest& request, Slot* slot);
   void Remove(uint64_t id);
   void Close(Slot& slot);
   void Tick();
@@ -248,42 +249,44 @@ std::optional<CallError> ManyTails::Add(v1::TailManyRequest::Add* add) {
                                                  " already: give each tail its own"));
     }
   }
-  CallOptions options;
-  if (const std::optional<CallError> refusal = Admit(request, slot.get(), &options)) {
+  const auto options = Admit(request, slot.get());
+  if (!options) {
     // A refusal takes memory too, until the client reads it. So it must not go on without a limit.
     const size_t share = parts_.memory.ShareOf(MemoryUse::kRecords);
     if (parts_.memory.Held(MemoryUse::kRecords) > share + share / 4) return NoMemoryForReaders();
-    slot->End(refusal->ToGrpc());
+    slot->End(options.error().ToGrpc());
     return std::nullopt;
   }
   if (!request.has_progress_interval()) {
     EncodeDuration(kNoHeartbeat, request.mutable_progress_interval());
   }
-  slot->tail = std::make_shared<PartitionTail>(shared_, std::move(request), options, slot);
+  slot->tail = std::make_shared<PartitionTail>(shared_, std::move(request), *options, slot);
   by_topic_[slot->head.topic()].emplace(slot->number, slot);
   ++parts_.many_tails;
   slot->Ask(kOpeningBytes, [tail = slot->tail] { tail->Open(); });
   return std::nullopt;
 }
 
-std::optional<CallError> ManyTails::Admit(const v1::TailRequest& request, Slot* slot,
-                                          CallOptions* options) {
-  if (request.topic().size() > kEchoedTopicBytesMax) return InvalidField("topic", "is too long");
+std::expected<CallOptions, CallError> ManyTails::Admit(const v1::TailRequest& request, Slot* slot) {
+  if (request.topic().size() > kEchoedTopicBytesMax)
+    return std::unexpected(InvalidField("topic", "is too long"));
   if (const std::shared_ptr<Caller>& caller = server_call().caller()) {
-    if (auto denial = caller->AuthorizeTopic(request.topic())) return denial;
+    if (auto denial = caller->AuthorizeTopic(request.topic())) return std::unexpected(*denial);
   }
-  if (auto error = ReadOptions(parts_, server_call(), request, options)) return error;
+  auto options = ReadOptions(parts_, server_call(), request);
+  if (!options) return options;
   {
     MutexLock lock(&mutex_);
     if (open_.size() > parts_.limits.entries_max) {
-      return Throttled(ThrottleCause::kStreamTails,
-                       absl::StrCat("a stream has at most ", parts_.limits.entries_max,
-                                    " tails: open another stream"));
+      return std::unexpected(
+          Throttled(ThrottleCause::kStreamTails,
+                    absl::StrCat("a stream has at most ", parts_.limits.entries_max,
+                                 " tails: open another stream")));
     }
   }
   slot->charge = parts_.memory.Take(MemoryUse::kRecords, kOpenTailBytes + request.ByteSizeLong());
-  if (!slot->charge) return NoMemoryForReaders();
-  return std::nullopt;
+  if (!slot->charge) return std::unexpected(NoMemoryForReaders());
+  return options;
 }
 
 void ManyTails::Remove(uint64_t id) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <expected>
 #include <utility>
 
 #include "base/log/record_check.h"
@@ -20,41 +21,45 @@ std::optional<CallError> CheckRange(const char* field, int64_t value) {
   return InvalidField(field, "must be in [0, 2^62)");
 }
 
-std::optional<CallError> ReadToken(const v1::TailRequest& request, TailStart* start) {
+std::expected<TailStart, CallError> ReadToken(const v1::TailRequest& request) {
+  TailStart start;
   const std::optional<ImagePlace> place = DecodeResumeToken(request.resume_token());
   if (!place.has_value()) {
-    return InvalidField("resume_token", "is corrupt: pass it on unchanged, or start at earliest");
+    return std::unexpected(
+        InvalidField("resume_token", "is corrupt: pass it on unchanged, or start at earliest"));
   }
   if (place->partition.index != request.partition() ||
       (request.has_topic_id() && place->partition.topic != TopicId(request.topic_id()))) {
-    return InvalidField("resume_token", "belongs to another partition");
+    return std::unexpected(InvalidField("resume_token", "belongs to another partition"));
   }
-  start->from = TailStart::From::kToken;
-  start->place = *place;
-  start->topic_id = place->partition.topic;
-  return std::nullopt;
+  start.from = TailStart::From::kToken;
+  start.place = *place;
+  start.topic_id = place->partition.topic;
+  return start;
 }
 
-std::optional<CallError> ReadStart(const v1::TailRequest& request, TailStart* start) {
-  if (request.has_resume_token()) return ReadToken(request, start);
+std::expected<TailStart, CallError> ReadStart(const v1::TailRequest& request) {
+  if (request.has_resume_token()) return ReadToken(request);
+  TailStart start;
   if (request.has_offset()) {
-    if (auto error = CheckRange("offset", request.offset())) return error;
-    start->from = TailStart::From::kOffset;
-    start->offset = Offset(request.offset());
+    if (auto error = CheckRange("offset", request.offset())) return std::unexpected(*error);
+    start.from = TailStart::From::kOffset;
+    start.offset = Offset(request.offset());
   } else if (request.has_earliest()) {
-    if (!request.earliest()) return InvalidField("earliest", "must be true");
+    if (!request.earliest()) return std::unexpected(InvalidField("earliest", "must be true"));
   } else if (request.has_latest()) {
-    if (!request.latest()) return InvalidField("latest", "must be true");
-    start->from = TailStart::From::kLatest;
+    if (!request.latest()) return std::unexpected(InvalidField("latest", "must be true"));
+    start.from = TailStart::From::kLatest;
   } else if (request.has_timestamp_ms()) {
-    if (request.timestamp_ms() < 0) return InvalidField("timestamp_ms", "must be at least 0");
-    start->from = TailStart::From::kTime;
-    start->timestamp_ms = request.timestamp_ms();
+    if (request.timestamp_ms() < 0)
+      return std::unexpected(InvalidField("timestamp_ms", "must be at least 0"));
+    start.from = TailStart::From::kTime;
+    start.timestamp_ms = request.timestamp_ms();
   } else {
-    return InvalidField(
-        "start", "one of offset, earliest, latest, timestamp_ms and resume_token is required");
+    return std::unexpected(InvalidField(
+        "start", "one of offset, earliest, latest, timestamp_ms and resume_token is required"));
   }
-  return std::nullopt;
+  return start;
 }
 
 std::optional<CallError> CheckBounds(const v1::TailRequest& request) {
@@ -74,34 +79,36 @@ std::optional<CallError> CheckBounds(const v1::TailRequest& request) {
 
 }  // namespace
 
-std::optional<CallError> CheckTail(const v1::TailRequest& request, TailStart* start) {
-  if (request.topic().empty()) return InvalidField("topic", "is required");
-  if (!request.has_partition()) return MissingIndex("partition");
-  if (auto error = ReadStart(request, start)) return error;
-  if (auto error = CheckBounds(request)) return error;
+std::expected<TailStart, CallError> CheckTail(const v1::TailRequest& request) {
+  if (request.topic().empty()) return std::unexpected(InvalidField("topic", "is required"));
+  if (!request.has_partition()) return std::unexpected(MissingIndex("partition"));
+  auto read = ReadStart(request);
+  if (!read) return read;
+  if (auto error = CheckBounds(request)) return std::unexpected(*error);
+  TailStart start = *std::move(read);
   if (request.has_progress_interval()) {
-    start->progress_interval = DecodeDuration(request.progress_interval()).value_or(Duration(0));
-    if (start->progress_interval < kProgressIntervalMin) {
-      return InvalidField("progress_interval", "must be at least 0.1s");
+    start.progress_interval = DecodeDuration(request.progress_interval()).value_or(Duration(0));
+    if (start.progress_interval < kProgressIntervalMin) {
+      return std::unexpected(InvalidField("progress_interval", "must be at least 0.1s"));
     }
   }
-  if (request.has_topic_id()) start->topic_id = TopicId(request.topic_id());
-  start->last_epoch = Epoch(request.last_epoch());
-  start->min_offset = Offset(request.min_offset());
-  start->partition.index = request.partition();
-  start->as_text = request.as_text();
+  if (request.has_topic_id()) start.topic_id = TopicId(request.topic_id());
+  start.last_epoch = Epoch(request.last_epoch());
+  start.min_offset = Offset(request.min_offset());
+  start.partition.index = request.partition();
+  start.as_text = request.as_text();
   // Offsets of two topics look alike, so whoever carries one over must name the restored topic.
   const bool has_place = request.has_offset() ? request.has_topic_id() : !request.has_latest();
-  start->restored_offsets = request.restored_offsets() && has_place;
+  start.restored_offsets = request.restored_offsets() && has_place;
   const bool needs_watermark = request.has_latest() || request.has_until_high_watermark();
-  start->linearizable = request.linearizable() || (needs_watermark && !AcceptsStale(request));
-  start->stale_ok = request.stale_ok();
-  start->no_forward = request.no_forward();
-  start->forwarded = request.has_forwarded_by();
-  if (request.has_max_records()) start->records_max = request.max_records();
-  start->until_high_watermark = request.has_until_high_watermark();
-  if (request.has_end_offset()) start->end = Offset(request.end_offset());
-  return std::nullopt;
+  start.linearizable = request.linearizable() || (needs_watermark && !AcceptsStale(request));
+  start.stale_ok = request.stale_ok();
+  start.no_forward = request.no_forward();
+  start.forwarded = request.has_forwarded_by();
+  if (request.has_max_records()) start.records_max = request.max_records();
+  start.until_high_watermark = request.has_until_high_watermark();
+  if (request.has_end_offset()) start.end = Offset(request.end_offset());
+  return start;
 }
 
 Offset CommittedEnd(const shard::ReplicaStatus& replica) {

@@ -15,6 +15,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <optional>
 #include <string>
 #include <vector>
@@ -88,8 +89,8 @@ bool AcceptsStale(const Request& request) {
   return request.stale_ok() || request.has_min_offset() || request.has_forwarded_by();
 }
 
-// Fills `start`, or returns the error for a field that is missing or out of range.
-std::optional<CallError> CheckTail(const v1::TailRequest& request, TailStart* start);
+// Returns an error for a field that is missing or out of range.
+std::expected<TailStart, CallError> CheckTail(const v1::TailRequest& request);
 
 // A batch for the client: either the whole batch as it is stored, or a part of its records.
 struct TailBatch {

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <expected>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -68,39 +69,42 @@ template <typename Request>
 struct IsForwardable<Request, std::void_t<decltype(std::declval<Request>().forwarded_by())>>
     : std::true_type {};
 
-// Fills `options`, or returns the error with which the whole call is refused. `parts` and `context`
+// An error refuses the whole call. `parts` and `context`
 // must outlive the options.
 template <typename Request>
-std::optional<CallError> ReadOptions(const ClientParts& parts, ServerCall& context,
-                                     const Request& request, CallOptions* options) {
+std::expected<CallOptions, CallError> ReadOptions(const ClientParts& parts, ServerCall& context,
+                                                  const Request& request) {
   // gRPC turns new calls away during the grace period. One that arrives here was already on its
   // way.
-  if (parts.GivesUp()) return NodeShuttingDown();
-  if (auto error = RefuseOtherCluster(parts, request.cluster_id())) return error;
+  if (parts.GivesUp()) return std::unexpected(NodeShuttingDown());
+  if (auto error = RefuseOtherCluster(parts, request.cluster_id())) return std::unexpected(*error);
   if (const auto theirs = context.Header(kFoundingHeader); theirs.has_value() && !theirs->empty()) {
     const std::string own = FoundingTextOf(parts.self.founding);
-    if (!own.empty() && own != *theirs) return OtherCluster(parts.self.cluster_id);
+    if (!own.empty() && own != *theirs) return std::unexpected(OtherCluster(parts.self.cluster_id));
   }
+  CallOptions options;
   const MonoTime now = parts.clock.Now();
   const Duration left = TimeLeft(context);
-  options->caller_deadline = left == Duration::max() ? kNever : now + left;
-  options->deadline = LongestWait(parts, *options);
+  options.caller_deadline = left == Duration::max() ? kNever : now + left;
+  options.deadline = LongestWait(parts, options);
   if constexpr (HasTimeout<Request>::value) {
     if (request.has_timeout()) {
       const std::optional<Duration> timeout = DecodeDuration(request.timeout());
-      if (!timeout.has_value()) return InvalidField("timeout", "must be a duration of at least 0s");
-      options->deadline = std::min(options->deadline, now + *timeout);
+      if (!timeout.has_value()) {
+        return std::unexpected(InvalidField("timeout", "must be a duration of at least 0s"));
+      }
+      options.deadline = std::min(options.deadline, now + *timeout);
     }
   }
-  options->may_forward = false;
+  options.may_forward = false;
   if constexpr (IsForwardable<Request>::value) {
-    options->forwarded = request.has_forwarded_by();
-    options->may_forward = !request.no_forward() && !options->forwarded;
+    options.forwarded = request.has_forwarded_by();
+    options.may_forward = !request.no_forward() && !options.forwarded;
   }
-  options->context = &context;
-  options->caller = context.caller();
-  options->cancelled = [&parts, &context] { return parts.GivesUp() || context.IsCancelled(); };
-  return std::nullopt;
+  options.context = &context;
+  options.caller = context.caller();
+  options.cancelled = [&parts, &context] { return parts.GivesUp() || context.IsCancelled(); };
+  return options;
 }
 
 // The topics and partitions of a call. A topic without partitions counts with all of its

@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <expected>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -61,7 +62,7 @@ class CatalogChange : public RoutedCall {
 
  private:
   // Any node may know the controller, because all nodes replicate the catalog.
-  std::variant<FoundPartition, CallError> Find() const override {
+  std::expected<FoundPartition, CallError> Find() const override {
     FoundPartition catalog{kMetadataPartition, {}};
     for (const controller::NodeView& node : parts_.catalog.Nodes()) {
       catalog.replicas.push_back(node.key.id);

@@ -13,6 +13,7 @@
 #pragma once
 
 #include <cstddef>
+#include <expected>
 #include <functional>
 #include <optional>
 #include <string>
@@ -56,14 +57,9 @@ class ClientService : public Service {
   void AddCall(const char* name, Serve serve) {
     AddUnary<Request, Response>(
         name, [this, serve](const ServedCall<Request, Response>& served, size_t parsed_bytes) {
-          ClientCall<Request, Response> call{served, parts_, {}};
-          const std::optional<CallError> error =
-              this->Enter(served.context, served.request, parsed_bytes, &call.options);
-          if (error.has_value()) {
-            served.Fail(*error);
-          } else {
-            serve(call);
-          }
+          auto options = this->Enter(served.context, served.request, parsed_bytes);
+          if (!options) return served.Fail(options.error());
+          serve(ClientCall<Request, Response>{served, parts_, *std::move(options)});
         });
   }
 
@@ -72,29 +68,29 @@ class ClientService : public Service {
   void AddStream(const char* name, Serve serve) {
     AddResponseStream<Request>(
         name, [this, serve](ServerCall& context, const ParsedRequest<Request>& parsed) {
-          CallOptions options;
-          const std::optional<CallError> error =
-              this->Enter(context, parsed.request, parsed.parsed_bytes, &options);
-          if (error.has_value()) return context.Finish(error->ToGrpc());
-          serve(parsed.request, options);
+          const auto options = this->Enter(context, parsed.request, parsed.parsed_bytes);
+          if (!options) return context.Finish(options.error().ToGrpc());
+          serve(parsed.request, *options);
         });
   }
 
   // The checks of AddCall, for a request that has its options in an inner message.
   template <typename Request>
-  std::optional<CallError> Enter(ServerCall& context, const Request& request, size_t parsed_bytes,
-                                 CallOptions* options) {
-    std::optional<CallError> error = ReadOptions(parts_, context, request, options);
-    if (error.has_value()) return error->Refused();
-    if (parsed_bytes <= kFreeBytesMax) return std::nullopt;
+  std::expected<CallOptions, CallError> Enter(ServerCall& context, const Request& request,
+                                              size_t parsed_bytes) {
+    auto options = ReadOptions(parts_, context, request);
+    if (!options) return std::unexpected(options.error().Refused());
+    if (parsed_bytes <= kFreeBytesMax) return options;
     // Not charged to the appends' pool, because queued appends would leave nothing of it.
     MemoryBudget::Charge charge =
         parts_.memory.Take(MemoryUse::kRecords, kRequestCopies * parsed_bytes);
-    if (!charge)
-      return Throttled(ThrottleCause::kCallMemory, "this node has no memory left for long requests")
-          .Refused();
+    if (!charge) {
+      return std::unexpected(
+          Throttled(ThrottleCause::kCallMemory, "this node has no memory left for long requests")
+              .Refused());
+    }
     context.Keep(Share(std::move(charge)));
-    return std::nullopt;
+    return options;
   }
 
   ClientParts& parts_;

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <expected>
 #include <memory>
 #include <string>
 #include <tuple>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "base/plant.h"
@@ -44,7 +44,7 @@ class WatermarkQuestion : public RoutedCall {
         done_(std::move(done)) {}
 
  private:
-  std::variant<FoundPartition, CallError> Find() const override {
+  std::expected<FoundPartition, CallError> Find() const override {
     return LookUp(parts_, options(), topic_, id_.index, id_.topic);
   }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <expected>
 #include <memory>
 
 #include "absl/strings/str_cat.h"
@@ -49,15 +50,17 @@ CallError UnknownPartition(const std::string& topic, uint32_t partition, bool ce
   return error.With("topic", topic).With("partition", partition);
 }
 
-std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const CallOptions& options,
-                                               const std::string& topic, uint32_t partition,
-                                               std::optional<TopicId> wanted) {
+std::expected<FoundPartition, CallError> LookUp(const ClientParts& parts,
+                                                const CallOptions& options,
+                                                const std::string& topic, uint32_t partition,
+                                                std::optional<TopicId> wanted) {
   const std::shared_ptr<const controller::TopicView> view = parts.catalog.FindTopic(topic);
-  if (view == nullptr) return UnknownTopic(parts, topic);
+  if (view == nullptr) return std::unexpected(UnknownTopic(parts, topic));
   // The id comes first, because a new topic may have fewer partitions than the old one.
-  if (const auto error = CheckTopicId(options, *view, wanted)) return *error;
+  if (const auto error = CheckTopicId(options, *view, wanted)) return std::unexpected(*error);
   if (partition >= view->partitions.size()) {
-    return UnknownPartition(topic, partition, options.catalog_current || view->internal);
+    return std::unexpected(
+        UnknownPartition(topic, partition, options.catalog_current || view->internal));
   }
   FoundPartition found{PartitionId{view->id, partition}, {}, view->policy.kind};
   if (view->policy.hashes_keys())
@@ -86,16 +89,15 @@ std::optional<CallError> CheckKeyPlace(const FoundPartition& partition, const ch
       .With("partition", right);
 }
 
-std::variant<FoundPartition, CallError> FindToAppend(const ClientParts& parts,
-                                                     const CallOptions& options,
-                                                     const std::string& topic, uint32_t partition,
-                                                     std::optional<TopicId> wanted) {
-  std::variant<FoundPartition, CallError> found = LookUp(parts, options, topic, partition, wanted);
-  const auto* place = std::get_if<FoundPartition>(&found);
-  if (place != nullptr && place->id.topic == kMetadataPartition.topic) {
-    return CallError(
+std::expected<FoundPartition, CallError> FindToAppend(const ClientParts& parts,
+                                                      const CallOptions& options,
+                                                      const std::string& topic, uint32_t partition,
+                                                      std::optional<TopicId> wanted) {
+  std::expected<FoundPartition, CallError> found = LookUp(parts, options, topic, partition, wanted);
+  if (found && found->id.topic == kMetadataPartition.topic) {
+    return std::unexpected(CallError(
         v1::ERROR_REASON_INTERNAL_TOPIC,
-        absl::StrCat("the topic ", topic, " belongs to the system: clients cannot append to it"));
+        absl::StrCat("the topic ", topic, " belongs to the system: clients cannot append to it")));
   }
   return found;
 }

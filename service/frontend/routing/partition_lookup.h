@@ -6,9 +6,9 @@
 #pragma once
 
 #include <cstdint>
+#include <expected>
 #include <optional>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "absl/strings/string_view.h"
@@ -55,16 +55,17 @@ CallError UnknownTopic(const ClientParts& parts, const std::string& topic);
 CallError UnknownPartition(const std::string& topic, uint32_t partition, bool certain);
 
 // Returns the partition, or the client's error if there is none or the topic id is not `wanted`.
-std::variant<FoundPartition, CallError> LookUp(const ClientParts& parts, const CallOptions& options,
-                                               const std::string& topic, uint32_t partition,
-                                               std::optional<TopicId> wanted = std::nullopt);
+std::expected<FoundPartition, CallError> LookUp(const ClientParts& parts,
+                                                const CallOptions& options,
+                                                const std::string& topic, uint32_t partition,
+                                                std::optional<TopicId> wanted = std::nullopt);
 
 // Returns the partition, or an error if clients must not append to it. Only the controller appends
 // to the catalog's log, because a record there that the nodes cannot read would stop all of them.
-std::variant<FoundPartition, CallError> FindToAppend(const ClientParts& parts,
-                                                     const CallOptions& options,
-                                                     const std::string& topic, uint32_t partition,
-                                                     std::optional<TopicId> wanted = std::nullopt);
+std::expected<FoundPartition, CallError> FindToAppend(const ClientParts& parts,
+                                                      const CallOptions& options,
+                                                      const std::string& topic, uint32_t partition,
+                                                      std::optional<TopicId> wanted = std::nullopt);
 
 // Returns true if this node's replica is no voter because the partition has moved. A replica that
 // joins may lack most of the log, and one that leaves is deleted soon, so new readers need another.

@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <expected>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -69,7 +70,7 @@ class PartitionRead : public RoutedCall {
   }
 
  private:
-  std::variant<FoundPartition, CallError> Find() const override {
+  std::expected<FoundPartition, CallError> Find() const override {
     return LookUp(parts_, options(), topic_, answer_->partition(), topic_id_);
   }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <expected>
 #include <utility>
 #include <vector>
 
@@ -32,9 +33,8 @@ RoutedCall::RoutedCall(ClientParts& parts, CallOptions options, Rules rules)
 
 void RoutedCall::Start() {
   const auto known = [this] {
-    const std::variant<FoundPartition, CallError> found = Find();
-    const auto* error = std::get_if<CallError>(&found);
-    return error == nullptr || error->reason() != v1::ERROR_REASON_LEADER_NOT_AVAILABLE;
+    const std::expected<FoundPartition, CallError> found = Find();
+    return found || found.error().reason() != v1::ERROR_REASON_LEADER_NOT_AVAILABLE;
   };
   AwaitCatalog(parts_, options_, known, [self = shared_from_this()] { self->Begin(); });
 }
@@ -45,13 +45,14 @@ void RoutedCall::Begin() {
   if (options_.cancelled()) return Refuse(Cancelled());
   // A stream, or a call that has waited, may be older than the verdict.
   if (const auto stray = RefuseAsStray(parts_.self.founding)) return Refuse(*stray);
-  std::variant<FoundPartition, CallError> found = Find();
-  if (const auto* error = std::get_if<CallError>(&found)) {
-    const bool maybe_behind = error->reason() == v1::ERROR_REASON_LEADER_NOT_AVAILABLE;
-    const bool denies = error->reason() == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION &&
+  std::expected<FoundPartition, CallError> found = Find();
+  if (!found) {
+    const CallError& error = found.error();
+    const bool maybe_behind = error.reason() == v1::ERROR_REASON_LEADER_NOT_AVAILABLE;
+    const bool denies = error.reason() == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION &&
                         !Planted(Plant::kLaggingCatalogDeniesTopic);
     if (!(maybe_behind || denies) || options_.resolved || !parts_.catalog.CaughtUp())
-      return Refuse(*error);
+      return Refuse(error);
     return AwaitCurrentCatalog(
         parts_, options_,
         [self = shared_from_this()](const CallOptions& resolved) {
@@ -61,7 +62,7 @@ void RoutedCall::Begin() {
         },
         denies ? CatalogWait::kBrief : CatalogWait::kFull);
   }
-  partition_ = std::get<FoundPartition>(std::move(found));
+  partition_ = *std::move(found);
   if (options_.may_forward) avoided_ = parts_.liveness.UnresponsiveNodes(parts_.clock.Now());
   std::vector<NodeId> replicas = partition_.replicas;
   for (const NodeId node : avoided_) {

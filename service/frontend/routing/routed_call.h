@@ -5,7 +5,7 @@
 // how it is forwarded, and how its client is answered.
 //
 //   class Question : public RoutedCall {
-//     std::variant<FoundPartition, CallError> Find() const override;
+//     std::expected<FoundPartition, CallError> Find() const override;
 //     void TryHere() override;      // Must call Ended(...), now or later.
 //     void TryAt(...) override;     // Must call Ended(...) too.
 //     void Answer() override;       // The client gets the outcome of the last attempt.
@@ -26,10 +26,10 @@
 #include <google/rpc/status.pb.h>
 
 #include <cstdint>
+#include <expected>
 #include <memory>
 #include <optional>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "service/frontend/routing/call_options.h"
@@ -79,7 +79,7 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall> {
   // partition. Called again after each wait, because the topic may have been deleted meanwhile. The
   // error LEADER_NOT_AVAILABLE means that this node's catalog may be behind. The call waits for
   // it then (topic_ids.h).
-  virtual std::variant<FoundPartition, CallError> Find() const = 0;
+  virtual std::expected<FoundPartition, CallError> Find() const = 0;
   virtual void TryHere() = 0;
   // `channel` leads to `target` and is connected.
   virtual void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) = 0;

@@ -5,9 +5,9 @@
 
 #include "service/frontend/write/append_flow.h"
 
+#include <expected>
 #include <optional>
 #include <utility>
-#include <variant>
 
 #include "base/plant.h"
 #include "service/frontend/routing/partition_lookup.h"
@@ -35,16 +35,16 @@ class AppendFlow : public RoutedCall {
   }
 
  private:
-  std::variant<FoundPartition, CallError> Find() const override {
+  std::expected<FoundPartition, CallError> Find() const override {
     return FindToAppend(parts_, options(), entry_.topic, *entry_.partition, entry_.topic_id);
   }
 
   void TryHere() override {
     auto encoded = EncodeRecords(entry_, partition(), parts_.limits);
-    if (auto* error = std::get_if<CallError>(&encoded)) return Refuse(*error);
+    if (!encoded) return Refuse(encoded.error());
     shard::AppendCall call;
     call.partition = partition().id;
-    call.draft = std::get<BatchDraft>(std::move(encoded));
+    call.draft = *std::move(encoded);
     if (entry_.leader_epoch.has_value()) call.leader_epoch = Epoch(*entry_.leader_epoch);
     if (entry_.expected_offset.has_value()) call.expected_offset = Offset(*entry_.expected_offset);
     call.same_keys = entry_.same_keys;

@@ -8,6 +8,7 @@
 #include <google/protobuf/unknown_field_set.h>
 
 #include <algorithm>
+#include <expected>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -78,16 +79,18 @@ std::optional<CallError> CheckEntry(const AppendEntry& entry) {
   return std::nullopt;
 }
 
-std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry,
-                                                  const FoundPartition& partition,
-                                                  const ClientLimits& limits) {
+std::expected<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry,
+                                                   const FoundPartition& partition,
+                                                   const ClientLimits& limits) {
   if (entry.records.size() > limits.batch_records_max) {
-    return InvalidField("records", absl::StrCat("at most ", limits.batch_records_max));
+    return std::unexpected(
+        InvalidField("records", absl::StrCat("at most ", limits.batch_records_max)));
   }
   if (partition.leases_keys) {
-    return InvalidField("topic", absl::StrCat(entry.topic,
-                                              " has key.leases=true, so only KeyService "
-                                              "may write to it, as quorumctl put does"));
+    return std::unexpected(
+        InvalidField("topic", absl::StrCat(entry.topic,
+                                           " has key.leases=true, so only KeyService "
+                                           "may write to it, as quorumctl put does")));
   }
   const bool compacted = partition.policy == CleanupPolicy::Kind::kCompact;
   RecordsBuilder builder;
@@ -117,7 +120,7 @@ std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry,
     }
     return std::nullopt;
   };
-  if (const auto error = entry.records.ForEach(limits, add)) return *error;
+  if (const auto error = entry.records.ForEach(limits, add)) return std::unexpected(*error);
   BatchDraft draft = builder.Finish(0);
   if (entry.producer != nullptr) {
     draft.producer = ProducerStamp{entry.producer->producer_id(), entry.producer->producer_epoch(),

@@ -7,9 +7,9 @@
 
 #pragma once
 
+#include <expected>
 #include <optional>
 #include <string>
-#include <variant>
 
 #include "base/log/record_batch.h"
 #include "quorum/v1/log.pb.h"
@@ -56,8 +56,8 @@ std::optional<CallError> CheckEntry(const AppendEntry& entry);
 // Encodes the records as one batch with the producer's stamp. The shard gives it its time. Returns
 // an error if a record is malformed, if a record or the batch is too large, or if the topic or
 // `same_keys` does not allow its key.
-std::variant<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry,
-                                                  const FoundPartition& partition,
-                                                  const ClientLimits& limits);
+std::expected<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry,
+                                                   const FoundPartition& partition,
+                                                   const ClientLimits& limits);
 
 }  // namespace quorum::frontend

@@ -1,6 +1,7 @@
 #include "service/frontend/write/init_producer.h"
 
 #include <chrono>
+#include <expected>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -62,7 +63,7 @@ class NamedInit : public RoutedCall {
         answer_(*call.answer) {}
 
  private:
-  std::variant<FoundPartition, CallError> Find() const override {
+  std::expected<FoundPartition, CallError> Find() const override {
     return FindToAppend(parts_, options(), request_.topic(), request_.partition(),
                         TopicIdIn(request_));
   }

@@ -3,24 +3,24 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <memory>
 #include <optional>
 #include <utility>
-#include <variant>
 
 #include "absl/strings/str_cat.h"
 
 namespace quorum::frontend {
 
-std::variant<uint64_t, CallError> RestoreChecks::Add(const FoundPartition& partition,
-                                                     const ImageId& image, uint64_t position,
-                                                     absl::string_view bytes) {
+std::expected<uint64_t, CallError> RestoreChecks::Add(const FoundPartition& partition,
+                                                      const ImageId& image, uint64_t position,
+                                                      absl::string_view bytes) {
   std::unique_ptr<Check> check = Take(partition.id);
   if (check == nullptr || check->image != image) check = std::make_unique<Check>(image);
   if (position <= check->position && check->position - position < bytes.size()) {
     std::optional<CallError> error =
         Feed(partition, bytes.substr(check->position - position), check.get());
-    if (error.has_value()) return *std::move(error);
+    if (error.has_value()) return std::unexpected(*std::move(error));
   }
   const uint64_t checked = check->position;
   if (checked > 0) Keep(partition.id, std::move(check));

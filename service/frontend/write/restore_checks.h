@@ -11,10 +11,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <map>
 #include <memory>
 #include <optional>
-#include <variant>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/strings/string_view.h"
@@ -36,8 +36,8 @@ class RestoreChecks {
   // Checks `bytes`, which lie at `position` inside the image. Ignores those that were checked
   // before, and all of them if earlier ones are missing. Returns the position below which the image
   // is checked, or INVALID_REQUEST.
-  std::variant<uint64_t, CallError> Add(const FoundPartition& partition, const ImageId& image,
-                                        uint64_t position, absl::string_view bytes);
+  std::expected<uint64_t, CallError> Add(const FoundPartition& partition, const ImageId& image,
+                                         uint64_t position, absl::string_view bytes);
   void Forget(PartitionId partition);
 
  private:

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <expected>
 #include <memory>
 #include <optional>
 #include <utility>
-#include <variant>
 
 #include "service/frontend/routing/forward_call.h"
 #include "service/frontend/routing/routed_call.h"
@@ -29,7 +29,7 @@ class PieceUpload : public RoutedCall {
  private:
   const v1::UploadSnapshotRequest::Header& header() const { return piece_.header(); }
 
-  std::variant<FoundPartition, CallError> Find() const override {
+  std::expected<FoundPartition, CallError> Find() const override {
     return FindToAppend(parts_, options(), header().topic(), header().partition(),
                         TopicIdIn(header()));
   }
@@ -41,10 +41,10 @@ class PieceUpload : public RoutedCall {
                   Offset(header().end_offset()), header().size_bytes(),
                   *Digest::FromBytes(header().sha256())};
     if (header().restore()) {
-      const std::variant<uint64_t, CallError> checked =
+      const std::expected<uint64_t, CallError> checked =
           checks_.Add(partition(), call.image, header().position(), piece_.data());
-      if (const auto* error = std::get_if<CallError>(&checked)) return Refuse(*error);
-      checked_ = std::get<uint64_t>(checked);
+      if (!checked) return Refuse(checked.error());
+      checked_ = *checked;
     } else {
       call.producer =
           ProducerStamp{header().producer().producer_id(), header().producer().producer_epoch(), 0};

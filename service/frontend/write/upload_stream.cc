@@ -207,9 +207,8 @@ class UploadStream final : public Reactor, public std::enable_shared_from_this<U
   }
 
   void Store(uint64_t position, std::string data) {
-    CallOptions options;
-    const std::optional<CallError> error = ReadOptions(parts_, server_call(), *header_, &options);
-    if (error.has_value()) return Fail(*error);
+    const auto options = ReadOptions(parts_, server_call(), *header_);
+    if (!options) return Fail(options.error());
     v1::UploadSnapshotRequest piece;
     *piece.mutable_header() = *header_;
     piece.mutable_header()->set_position(position);
@@ -218,7 +217,7 @@ class UploadStream final : public Reactor, public std::enable_shared_from_this<U
                                                        const v1::UploadSnapshotResponse& response) {
       self->parts_.workers.Post([self, status, response] { self->OnStored(status, response); });
     };
-    UploadPiece(parts_, checks_, options, std::move(piece), done);
+    UploadPiece(parts_, checks_, *options, std::move(piece), done);
   }
 
   void OnStored(const grpc::Status& status, const v1::UploadSnapshotResponse& response) {

@@ -6,6 +6,7 @@
 #include <zlib.h>
 
 #include <cstddef>
+#include <expected>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -17,33 +18,34 @@ namespace quorum {
 namespace {
 
 // Takes both formats of gRPC, gzip and deflate.
-std::optional<CallError> Decompress(absl::string_view compressed, size_t plain_bytes_max,
-                                    std::string* plain) {
+std::expected<std::string, CallError> Decompress(absl::string_view compressed,
+                                                 size_t plain_bytes_max) {
+  std::string plain;
   constexpr int kEitherFormat = MAX_WBITS + 32;
   z_stream stream{};
   CHECK_EQ(inflateInit2(&stream, kEitherFormat), Z_OK);
   stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(compressed.data()));
   stream.avail_in = static_cast<uInt>(compressed.size());
   int result = Z_OK;
-  while (result == Z_OK && plain->size() <= plain_bytes_max) {
+  while (result == Z_OK && plain.size() <= plain_bytes_max) {
     char piece[16 << 10];
     stream.next_out = reinterpret_cast<Bytef*>(piece);
     stream.avail_out = sizeof(piece);
     result = inflate(&stream, Z_NO_FLUSH);
-    plain->append(piece, sizeof(piece) - stream.avail_out);
+    plain.append(piece, sizeof(piece) - stream.avail_out);
   }
   const bool whole = result == Z_STREAM_END && stream.avail_in == 0;
   inflateEnd(&stream);
-  if (plain->size() > plain_bytes_max) {
+  if (plain.size() > plain_bytes_max) {
     // gRPC gives this code to a long message that is not compressed.
-    return CallError(v1::ERROR_REASON_INVALID_REQUEST,
-                     absl::StrCat("the decompressed message has more than ", plain_bytes_max,
-                                  " bytes: send less in one call"))
-        .WithCode(grpc::StatusCode::RESOURCE_EXHAUSTED)
-        .Refused();
+    return std::unexpected(CallError(v1::ERROR_REASON_INVALID_REQUEST,
+                                     absl::StrCat("the decompressed message has more than ",
+                                                  plain_bytes_max, " bytes: send less in one call"))
+                               .WithCode(grpc::StatusCode::RESOURCE_EXHAUSTED)
+                               .Refused());
   }
-  if (!whole) return Unparsable();
-  return std::nullopt;
+  if (!whole) return std::unexpected(Unparsable());
+  return plain;
 }
 
 }  // namespace
@@ -56,9 +58,9 @@ std::optional<CallError> FlatMessage::Take(grpc::ByteBuffer* message, size_t pla
   message->Clear();
   if (!taken) return Unparsable();
   if (!compressed) return std::nullopt;
-  std::string plain;
-  if (auto error = Decompress(bytes(), plain_bytes_max, &plain)) return error;
-  slice_ = grpc::Slice(plain);
+  const auto plain = Decompress(bytes(), plain_bytes_max);
+  if (!plain) return plain.error();
+  slice_ = grpc::Slice(*plain);
   return std::nullopt;
 }
 

@@ -106,9 +106,7 @@ class RestoredReadTest : public testing::Test {
   }
 
   Got Read(const v1::TailRequest& request) {
-    TailStart start;
-    EXPECT_FALSE(CheckTail(request, &start).has_value());
-    Reader reader(start, memory_, MonoTime(), &index_);
+    Reader reader(CheckTail(request).value(), memory_, MonoTime(), &index_);
     Got got;
     Reader::Action action;
     while (action.kind != Reader::Action::kEnd) action = Serve(reader, action, &got);

@@ -124,9 +124,7 @@ TEST(TailPlanTest, ARelayedStreamEndsAtTheSameOffset) {
   request.set_partition(0);
   request.set_until_high_watermark(true);
   plan.Resume(&request);
-  TailStart resumed;
-  ASSERT_FALSE(CheckTail(request, &resumed).has_value());
-  TailPlan other(resumed);
+  TailPlan other(CheckTail(request).value());
   ASSERT_TRUE(other.Begin(Standing(0, 5))) << "it knows a lower watermark";
   EXPECT_EQ(OffsetsOf(other.Take(Read({MakeRecords(3, 2)}, 5))), (std::vector<int64_t>{3, 4}));
   EXPECT_FALSE(other.ended());
@@ -264,14 +262,13 @@ TEST(TailPlanTest, AMalformedRequestIsRefused) {
   sound.set_topic("t");
   sound.set_partition(0);
   sound.set_earliest(true);
-  TailStart start;
-  ASSERT_FALSE(CheckTail(sound, &start).has_value());
+  ASSERT_TRUE(CheckTail(sound).has_value());
   for (const Malformed& malformed : cases) {
     v1::TailRequest request = sound;
     malformed.spoil(&request);
-    const std::optional<CallError> error = CheckTail(request, &start);
-    ASSERT_TRUE(error.has_value()) << malformed.what;
-    EXPECT_EQ(error->reason(), v1::ERROR_REASON_INVALID_REQUEST);
+    const auto start = CheckTail(request);
+    ASSERT_FALSE(start.has_value()) << malformed.what;
+    EXPECT_EQ(start.error().reason(), v1::ERROR_REASON_INVALID_REQUEST);
   }
 }
 

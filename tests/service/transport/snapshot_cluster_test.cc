@@ -277,8 +277,7 @@ TEST(UploadTest, ALostCheckBeginsAgainAtZero) {
   const ImageId image{ImageKind::kRestored, Offset(100), bytes.size(), DigestOf(bytes)};
   RestoreChecks checks(/*bytes_max=*/10);
   const auto add = [&](uint32_t index, size_t position, size_t size) {
-    return std::get<uint64_t>(
-        checks.Add({Orders(index), {}}, image, position, bytes.substr(position, size)));
+    return checks.Add({Orders(index), {}}, image, position, bytes.substr(position, size)).value();
   };
   EXPECT_EQ(add(0, 0, 9), 9u);
   EXPECT_EQ(add(1, 0, 9), 9u);

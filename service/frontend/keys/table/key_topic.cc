@@ -1,6 +1,7 @@
 #include "service/frontend/keys/table/key_topic.h"
 
 #include <cstddef>
+#include <expected>
 #include <numeric>
 #include <utility>
 
@@ -52,34 +53,35 @@ bool IsInOnePartition(const CleanupPolicy& policy, absl::string_view prefix) {
 
 }  // namespace
 
-std::variant<FoundPartition, CallError> KeyTopic::PlaceOf(absl::string_view key) const {
+std::expected<FoundPartition, CallError> KeyTopic::PlaceOf(absl::string_view key) const {
   const auto count = static_cast<uint32_t>(view->partitions.size());
   if (!partition.has_value() && count > 1 && !view->policy.hashes_keys()) {
-    return InvalidField(
+    return std::unexpected(InvalidField(
         "partition",
         absl::StrCat("is required, because the topic has ", count,
                      " partitions and no key.partitioner: name one, as in ", view->name,
-                     ":0, or use a topic of 'quorumctl topic create NAME --keys'"));
+                     ":0, or use a topic of 'quorumctl topic create NAME --keys'")));
   }
   const uint32_t index = partition.value_or(PartitionOfKey(view->policy.partitioner, key, count));
   auto found = LookUp(parts, options, view->name, index, view->id);
-  if (const auto* place = std::get_if<FoundPartition>(&found)) {
-    if (auto error = CheckKeyPlace(*place, "partition", key)) return *std::move(error);
-  }
+  if (!found) return found;
+  if (auto error = CheckKeyPlace(*found, "partition", key))
+    return std::unexpected(*std::move(error));
   return found;
 }
 
-std::variant<std::vector<uint32_t>, CallError> KeyTopic::PartitionsOf(
+std::expected<std::vector<uint32_t>, CallError> KeyTopic::PartitionsOf(
     const KeyFilter& filter) const {
   if (filter.exact || (!partition.has_value() && IsInOnePartition(view->policy, filter.text))) {
     const auto found = PlaceOf(filter.text);
-    if (const auto* error = std::get_if<CallError>(&found)) return *error;
-    return std::vector<uint32_t>{std::get<FoundPartition>(found).id.index};
+    if (!found) return std::unexpected(found.error());
+    return std::vector<uint32_t>{found->id.index};
   }
   if (partition.has_value()) return std::vector<uint32_t>{*partition};
   if (view->partitions.size() > kPrefixPartitionsMax) {
-    return InvalidField("partition", absl::StrCat("is required, because the topic has more than ",
-                                                  kPrefixPartitionsMax, " partitions"));
+    return std::unexpected(
+        InvalidField("partition", absl::StrCat("is required, because the topic has more than ",
+                                               kPrefixPartitionsMax, " partitions")));
   }
   std::vector<uint32_t> all(view->partitions.size());
   std::iota(all.begin(), all.end(), 0);

@@ -8,11 +8,11 @@
 #include <grpcpp/support/status.h>
 
 #include <cstdint>
+#include <expected>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "absl/strings/string_view.h"
@@ -51,9 +51,9 @@ struct KeyTopic {
   // The one that the request names.
   std::optional<uint32_t> partition;
 
-  std::variant<FoundPartition, CallError> PlaceOf(absl::string_view key) const;
+  std::expected<FoundPartition, CallError> PlaceOf(absl::string_view key) const;
   // The partitions that may have these keys, in order.
-  std::variant<std::vector<uint32_t>, CallError> PartitionsOf(const KeyFilter& filter) const;
+  std::expected<std::vector<uint32_t>, CallError> PartitionsOf(const KeyFilter& filter) const;
 };
 
 // Calls `found` for a compacted topic in a cluster that has the feature, and otherwise `failed`.

@@ -1,5 +1,7 @@
 #include "service/frontend/keys/table/table_read.h"
 
+#include <expected>
+
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 
@@ -62,7 +64,7 @@ TableRead::TableRead(KeyTables& tables, const CallOptions& options, Target targe
       target_(std::move(target)),
       done_(std::move(done)) {}
 
-std::variant<FoundPartition, CallError> TableRead::Find() const {
+std::expected<FoundPartition, CallError> TableRead::Find() const {
   return LookUp(parts_, options(), target_.topic, target_.partition.index, target_.partition.topic);
 }
 

@@ -13,12 +13,12 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <utility>
-#include <variant>
 
 #include "service/frontend/keys/table/key_tables.h"
 #include "service/frontend/read/reading.h"
@@ -77,7 +77,7 @@ class TableRead : public RoutedCall {
   const Target& target() const { return target_; }
 
  private:
-  std::variant<FoundPartition, CallError> Find() const override;
+  std::expected<FoundPartition, CallError> Find() const override;
   void TryHere() override;
   void ReadTable();
   void Wait();

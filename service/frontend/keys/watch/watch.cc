@@ -8,11 +8,11 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <memory>
 #include <optional>
 #include <string>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
@@ -104,11 +104,9 @@ class WatchStream final : public Reactor, public std::enable_shared_from_this<Wa
 
   void OnTopic(uint64_t pass, const KeyTopic& topic, bool replays) {
     const auto found = topic.PartitionsOf(spec_.filter);
-    if (const auto* error = std::get_if<CallError>(&found)) return End(error->ToGrpc());
-    const WatchSources::Spec spec{topic.view,   std::get<std::vector<uint32_t>>(found),
-                                  spec_.filter, spec_.binary,
-                                  replays,      options_,
-                                  caller_};
+    if (!found) return End(found.error().ToGrpc());
+    const WatchSources::Spec spec{topic.view, *found,   spec_.filter, spec_.binary,
+                                  replays,    options_, caller_};
     AskLeaderWatermarks(parts_, topic, spec.partitions,
                         [self = shared_from_this(), pass, spec](
                             const grpc::Status& status, const std::vector<Offset>& read_indexes) {
@@ -250,19 +248,20 @@ class WatchStream final : public Reactor, public std::enable_shared_from_this<Wa
   MonoTime written_at_ ABSL_GUARDED_BY(mutex_);
 };
 
-std::variant<WatchSpec, CallError> CheckWatch(const v1::WatchRequest& request) {
+std::expected<WatchSpec, CallError> CheckWatch(const v1::WatchRequest& request) {
   const KeyFilter filter = FilterAskedBy(request);
   WatchSpec spec{TopicAskedBy(request, /*needs_all=*/!filter.exact), filter,
                  TailStart().progress_interval, std::nullopt, request.binary()};
   if (request.has_progress_interval()) {
     spec.interval = DecodeDuration(request.progress_interval()).value_or(Duration::zero());
     if (spec.interval < kWatchIntervalMin)
-      return InvalidField("progress_interval", "must be at least 0.1s");
+      return std::unexpected(InvalidField("progress_interval", "must be at least 0.1s"));
     spec.interval = std::min(spec.interval, kNoHeartbeat);
   }
   spec.token = ParseWatchToken(request.resume_token(), spec.filter);
   if (!spec.token.has_value() && !request.resume_token().empty()) {
-    return InvalidField("resume_token", "is not from a Watch with these keys and this partition");
+    return std::unexpected(
+        InvalidField("resume_token", "is not from a Watch with these keys and this partition"));
   }
   return spec;
 }
@@ -272,10 +271,8 @@ std::variant<WatchSpec, CallError> CheckWatch(const v1::WatchRequest& request) {
 void ServeWatch(KeyTables& tables, Watchers& watchers, const v1::WatchRequest& request,
                 const CallOptions& options) {
   auto spec = CheckWatch(request);
-  if (const auto* error = std::get_if<CallError>(&spec))
-    return options.context->Finish(error->ToGrpc());
-  std::make_shared<WatchStream>(tables, watchers, std::get<WatchSpec>(std::move(spec)), options)
-      ->Open();
+  if (!spec) return options.context->Finish(spec.error().ToGrpc());
+  std::make_shared<WatchStream>(tables, watchers, *std::move(spec), options)->Open();
 }
 
 }  // namespace quorum::frontend

@@ -194,10 +194,10 @@ void WatchSources::StartTail(size_t index, std::optional<OffsetAndEpoch> from) {
     tail = std::make_shared<PartitionTail>(tables_.readers(), request, std::move(own), sink);
     sink->tail = sources_[index].tail = tail;
   }
-  TailStart start;
-  if (const auto error = CheckTail(request, &start)) return hooks_.fail(error->ToGrpc());
-  start.partition = MakerOf(index).partition;
-  tail->Begin(start);
+  auto start = CheckTail(request);
+  if (!start) return hooks_.fail(start.error().ToGrpc());
+  start->partition = MakerOf(index).partition;
+  tail->Begin(*start);
 }
 
 bool WatchSources::IsCurrent(size_t index, const std::shared_ptr<PartitionTail>& tail) const {

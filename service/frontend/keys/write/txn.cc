@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <expected>
 #include <set>
 
 #include "absl/strings/str_cat.h"
@@ -314,8 +315,8 @@ bool Txn::Grows(const KeyTable& table) const {
   });
 }
 
-std::variant<Txn::Batch, CallError> Txn::Encode(const KeyTable* table,
-                                                const ClientLimits& limits) const {
+std::expected<Txn::Batch, CallError> Txn::Encode(const KeyTable* table,
+                                                 const ClientLimits& limits) const {
   Batch batch;
   for (const Condition& condition : request_.conditions()) {
     if (!condition.has_if_owner()) batch.checked_keys.push_back(KeyIn(condition));
@@ -337,7 +338,8 @@ std::variant<Txn::Batch, CallError> Txn::Encode(const KeyTable* table,
     builder.Add({KeyIn(deletion), std::nullopt, {}, std::nullopt});
   }
   if (builder.size_bytes() > limits.batch_bytes_max) {
-    return RecordsTooLarge("the batch", limits.batch_bytes_max, builder.size_bytes());
+    return std::unexpected(
+        RecordsTooLarge("the batch", limits.batch_bytes_max, builder.size_bytes()));
   }
   batch.draft = builder.Finish(0);
   return batch;

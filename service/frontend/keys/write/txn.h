@@ -8,10 +8,10 @@
 #include <grpcpp/support/status.h>
 
 #include <cstddef>
+#include <expected>
 #include <optional>
 #include <string>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "base/grant.h"
@@ -70,7 +70,7 @@ class Txn {
     std::vector<std::string> checked_keys;
   };
   // Marks the puts that only renew a row of `table`. Conditions on keys need a table.
-  std::variant<Batch, CallError> Encode(const KeyTable* table, const ClientLimits& limits) const;
+  std::expected<Batch, CallError> Encode(const KeyTable* table, const ClientLimits& limits) const;
   // For a batch that was committed at `base`.
   v1::TxnResponse Response(PartitionId partition, OffsetAndEpoch base) const;
 

@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "base/plant.h"
@@ -134,8 +133,8 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
   void Append(const Refreshed* refreshed) {
     auto encoded =
         txn.Encode(refreshed == nullptr ? nullptr : refreshed->table.get(), parts_.limits);
-    if (const auto* error = std::get_if<CallError>(&encoded)) return Refuse(error->ToGrpc());
-    Txn::Batch& batch = std::get<Txn::Batch>(encoded);
+    if (!encoded) return Refuse(encoded.error().ToGrpc());
+    Txn::Batch& batch = *encoded;
     shard::AppendCall call = CallWith(std::move(batch.draft));
     call.done = Then(&LocalTxn::OnAppended);
     if (refreshed != nullptr && !batch.checked_keys.empty()) {

@@ -1,8 +1,8 @@
 #include "service/frontend/keys/write/txn_flow.h"
 
+#include <expected>
 #include <string>
 #include <utility>
-#include <variant>
 
 #include "absl/strings/str_cat.h"
 #include "base/plant.h"
@@ -66,7 +66,7 @@ class TxnFlow final : public RoutedCall {
   // An attempt of this node or of its client may have committed.
   bool IsInDoubt() const { return has_unknown_ || write_->retry; }
 
-  std::variant<FoundPartition, CallError> Find() const override {
+  std::expected<FoundPartition, CallError> Find() const override {
     return FindToAppend(parts_, options(), request().topic(), id_.index, id_.topic);
   }
 
@@ -323,8 +323,8 @@ void StartTxn(TxnParts& shared, const CallOptions& options, KeyWrite write) {
   if (const auto error = kept->txn.Check(parts.limits)) return refuse(*error);
   const auto start = [&shared, kept, refuse](const KeyTopic& topic) {
     const auto found = topic.PlaceOf(kept->txn.first_key());
-    if (const auto* error = std::get_if<CallError>(&found)) return refuse(*error);
-    const auto& partition = std::get<FoundPartition>(found);
+    if (!found) return refuse(found.error());
+    const auto& partition = *found;
     if (const auto error = kept->txn.Check(partition)) return refuse(*error);
     std::make_shared<TxnFlow>(shared, topic.options, partition.id, kept,
                               CommittedBefore(*kept, partition))
