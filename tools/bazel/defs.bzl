@@ -22,6 +22,7 @@ _WARNINGS = ["-w"] if _REPOSITORY else [
     "-Wconversion",
     "-Wnon-virtual-dtor",
     "-Wthread-safety",
+    "-Wno-missing-designated-field-initializers",
     "-Werror",
 ]
 

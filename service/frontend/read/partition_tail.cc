@@ -167,10 +167,10 @@ void PartitionTail::Describe() {
 void PartitionTail::Search() {
   const shard::ReplicaStatus& replica = reader_->replica();
   SearchTime(parts_.shards.ForPartition(partition_),
-             {partition_, reader_->plan().start().timestamp_ms, replica.image.end, replica.exposed,
-              [self = shared_from_this()](std::optional<Offset> found) {
-                if (!self->sink_->HasEnded()) self->Step(Reader::Searched{found});
-              }});
+             {partition_, reader_->plan().start().timestamp_ms, replica.image.end, replica.exposed})
+      .Start([self = shared_from_this()](std::optional<Offset> found) {
+        if (!self->sink_->HasEnded()) self->Step(Reader::Searched{found});
+      });
 }
 
 size_t PartitionTail::MessageBytes() const {

@@ -110,7 +110,8 @@ class PartitionRead : public RoutedCall {
       Ended(AttemptResult::kUnknown);
     };
     SearchTime(parts_.shards.ForPartition(partition().id),
-               {partition().id, shared_.request.timestamp_ms(), own.image.end, own.exposed, done});
+               {partition().id, shared_.request.timestamp_ms(), own.image.end, own.exposed})
+        .Start(done);
   }
 
   void TryAt(NodeId target, const std::shared_ptr<PeerChannel>& channel) override {

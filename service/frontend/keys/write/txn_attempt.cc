@@ -2,14 +2,19 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <expected>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/plant.h"
+#include "base/task.h"
 #include "service/frontend/keys/table/table_read.h"
 #include "service/frontend/keys/write/tenant_limit.h"
+#include "service/frontend/routing/ask_shard.h"
 #include "service/frontend/routing/leader_watermark.h"
 #include "service/frontend/routing/routed_call.h"
 #include "service/frontend/write/append_result.h"
@@ -17,78 +22,103 @@
 namespace quorum::frontend {
 namespace {
 
-// The attempt is always in one of four states, and waits there for one completion:
-//
-//   Refresh      The table catches up, and OnRefreshed judges the conditions. If they hold, Append
-//                follows. If not, CatchUp does, unless the table has reached `read_index_`.
-//   CatchUp      The attempt gets a ReadIndex, waits until the replica shows it, and refreshes.
-//                Only the first ReadIndex counts, so other writers cannot delay a refusal.
-//   Append       A commit or an error ends the attempt. If a checked key or the epoch has changed,
-//                nothing was appended, and the attempt catches up.
-//   LookUpStamp  The refusal waits in `verdict_`. If the log has the stamp, an earlier attempt has
-//                committed, and its result is the answer. Otherwise a false `if_owner` is.
-//
-// A write that needs no table begins with Append.
-class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTxn> {
+using Outcome = std::expected<v1::CommitResponse, grpc::Status>;
+
+class LocalTxn : public TxnAttempt {
  public:
   LocalTxn(KeyTables& tables, Turns& turns, TxnAttempt attempt)
-      : TxnAttempt(std::move(attempt)), tables_(tables), turns_(turns), parts_(tables.parts()) {}
+      : TxnAttempt(std::move(attempt)), tables_(tables), turns_(turns), parts_(tables.parts()) {
+    if (partition.partitioner != KeyPartitioner::kPrefix) return;
+    const auto view = parts_.catalog.FindTopic(partition.id.topic);
+    if (view != nullptr) tenant_bytes_ = view->policy.tenant_bytes;
+  }
 
-  void Start() {
-    if (partition.partitioner == KeyPartitioner::kPrefix) {
-      const auto view = parts_.catalog.FindTopic(partition.id.topic);
-      if (view != nullptr) tenant_bytes_ = view->policy.tenant_bytes;
-    }
+  Task<Outcome> Run() {
     const bool has_size_limit = partition.leases_keys || tenant_bytes_.has_value();
-    const bool puts_under_limit = has_size_limit && !txn.request().puts().empty();
-    if (!txn.HasKeyConditions() && !puts_under_limit) return Append(nullptr);
-    if (stamp.has_value() && Planted(Plant::kStampIsLookedUpEarly)) return LookUpStamp();
-    if (parts_.hints.Find(partition.id).leader == parts_.self.self) return Refresh();
-    // A follower must not load a table for nothing.
-    Post(shard::DescribeCall{partition.id, Then(&LocalTxn::OnDescribed)});
+    bool needs_table = txn.HasKeyConditions() || (has_size_limit && !txn.request().puts().empty());
+    if (needs_table && stamp.has_value() && Planted(Plant::kStampIsLookedUpEarly)) {
+      const auto* found = co_await AskShard<shard::AppendResult>(LookUpStamp(), Poster());
+      if (found == nullptr || !IsAbsent(*found)) co_return OutcomeOf(found);
+    } else if (needs_table && parts_.hints.Find(partition.id).leader != parts_.self.self) {
+      // A follower must not load a table for nothing.
+      const auto* own = co_await AskShard<shard::PartitionDescription>(
+          shard::DescribeCall{.partition = partition.id}, Poster());
+      if (own == nullptr) co_return Refused(ShardQueueFull().ToGrpc());
+      if (!own->leads_since.has_value()) co_return Refused(NotLeader(parts_, own->hint).ToGrpc());
+    }
+    const auto refresh = [this](auto refreshed) {
+      const bool heavy = txn.request().ByteSizeLong() > kLightBytesMax;
+      tables_.Read(topic(), partition, {options.deadline, options.cancelled, refreshed, heavy});
+    };
+    while (true) {
+      Step step = needs_table ? Decide(co_await Completion<Refreshed>(refresh)) : Append(nullptr);
+      if (!step) co_return Refused(step.error());
+      std::optional<Offset> proven;
+      if (step->has_value()) {
+        const bool looks_up = (*step)->only_looks_up;
+        const auto* result = co_await AskShard<shard::AppendResult>(**std::move(step), Poster());
+        if (result != nullptr && looks_up && IsAbsent(*result)) co_return Refused(verdict_);
+        if (result == nullptr || !IsOvertaken(*result)) co_return OutcomeOf(result);
+        // Without conditions, only the mark of a renewal was checked. N writers of one key would
+        // need N²/2 attempts for it.
+        needs_table = txn.HasKeyConditions();
+        if (!needs_table) continue;
+        // A mismatch comes with the proof of a ReadIndex.
+        if (result->refusal == shard::AppendRefusal::kOffsetMismatch)
+          proven = result->committed_end;
+        is_contended_ |= proven.has_value();
+      }
+      const grpc::Status& status = co_await CatchUp(proven);
+      if (!status.ok()) co_return Refused(status);
+    }
   }
 
  private:
+  // The next call to the shard, or none if the table must catch up first. An error is final.
+  using Step = std::expected<std::optional<shard::AppendCall>, grpc::Status>;
+
   const std::string& topic() const { return txn.request().topic(); }
   v1::Turn turn() const { return txn.request().turn(); }
   bool IsLate() const { return parts_.clock.Now() >= options.deadline; }
 
-  template <typename... Args>
-  std::function<void(Args...)> Then(void (LocalTxn::*method)(Args...)) {
-    return [self = shared_from_this(), method](Args... args) { ((*self).*method)(args...); };
+  std::function<bool(shard::ShardCall)> Poster() {
+    return [this](shard::ShardCall call) {
+      return PostToShard(parts_, partition.id, std::move(call));
+    };
   }
 
-  void Post(shard::ShardCall call) {
-    if (PostToShard(parts_, partition.id, std::move(call))) return;
-    Refuse(ShardQueueFull().ToGrpc());
-  }
-
-  void OnDescribed(const shard::PartitionDescription& own) {
-    if (own.leads_since.has_value()) {
-      Refresh();
-    } else {
-      Refuse(NotLeader(parts_, own.hint).ToGrpc());
+  Task<grpc::Status> CatchUp(std::optional<Offset> read_index) {
+    if (!read_index.has_value()) {
+      const auto [status, watermark] =
+          co_await Completion<grpc::Status, Offset>([this](auto asked) {
+            AskLeaderWatermark(parts_, options, topic(), partition.id, asked);
+          });
+      if (!status.ok()) co_return status;
+      read_index = watermark;
     }
+    if (IsLate()) co_return TableTimedOut().ToGrpc();
+    // Only the first ReadIndex counts, so that other writers cannot delay a refusal.
+    read_index_ = std::min(*read_index, read_index_.value_or(*read_index));
+    co_return co_await Completion<grpc::Status>([&](auto reached) {
+      // A leader that was deposed meanwhile may never reach the offset.
+      CallOptions impatient = options;
+      impatient.may_forward = true;
+      AwaitReplica(tables_.readers(), impatient, topic(), partition.id, *read_index, reached);
+    });
   }
 
-  void Refresh() {
-    tables_.Read(topic(), partition,
-                 {options.deadline, options.cancelled, Then(&LocalTxn::OnRefreshed),
-                  /*heavy=*/txn.request().ByteSizeLong() > kLightBytesMax});
-  }
-
-  void OnRefreshed(const Refreshed& refreshed) {
+  Step Decide(const Refreshed& refreshed) {
     if (!refreshed.status.ok()) return RefuseUnlessStored(refreshed.status);
     if (!refreshed.replica.leads_since.has_value()) {
-      return Refuse(NotLeader(parts_, refreshed.replica.hint).ToGrpc());
+      return std::unexpected(NotLeader(parts_, refreshed.replica.hint).ToGrpc());
     }
     // An append cannot name the position of an empty log.
-    if (refreshed.end.epoch == Epoch(0)) return CatchUp();
+    if (refreshed.end.epoch == Epoch(0)) return std::nullopt;
     const KeyTable& table = *refreshed.table;
     if (const grpc::Status verdict = Judge(table, refreshed.end.offset); !verdict.ok()) {
       const bool proven = refreshed.end.offset >= read_index_.value_or(kOffsetLimit) ||
                           Planted(Plant::kConditionFailsWithoutReadIndex);
-      if (!proven) return CatchUp();
+      if (!proven) return std::nullopt;
       const std::string* key = txn.LockKey();
       if (key != nullptr && turn() == v1::TURN_UNSPECIFIED && table.Find(*key).has_value()) {
         turns_.AddSharedPlace({topic(), partition.id, *key});
@@ -103,7 +133,7 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
       const auto error = tables_.CheckLeaseQuota(partition.id, bytes, options.caller.get());
       if (error.has_value()) return RefuseUnlessStored(error->ToGrpc());
     }
-    Append(&refreshed);
+    return Append(&refreshed);
   }
 
   grpc::Status Judge(const KeyTable& table, Offset end) {
@@ -130,113 +160,77 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
   }
 
   // Without a refresh, the append has no condition and marks no renewal.
-  void Append(const Refreshed* refreshed) {
+  Step Append(const Refreshed* refreshed) {
     auto encoded =
         txn.Encode(refreshed == nullptr ? nullptr : refreshed->table.get(), parts_.limits);
-    if (!encoded) return Refuse(encoded.error().ToGrpc());
+    if (!encoded) return std::unexpected(encoded.error().ToGrpc());
     Txn::Batch& batch = *encoded;
     shard::AppendCall call = CallWith(std::move(batch.draft));
-    call.done = Then(&LocalTxn::OnAppended);
     if (refreshed != nullptr && !batch.checked_keys.empty()) {
       call.leader_epoch = refreshed->end.epoch;
       call.expected_offset = refreshed->end.offset;
       call.same_keys = true;
       call.checked_keys = std::move(batch.checked_keys);
     }
-    Post(std::move(call));
+    return call;
   }
 
-  void OnAppended(const shard::AppendResult& result) {
-    if (result.outcome == shard::AppendResult::Outcome::kCommitted) {
-      // The next waiter's turn begins before the answer, or a holder could take its lock right
-      // back.
-      if (partition.leases_keys) turns_.NoteCommitted(partition.id, txn, result.base_offset);
-      v1::CommitResponse response;
-      *response.mutable_txn() = txn.Response(partition.id, {result.base_offset, result.epoch});
-      response.set_duplicate(result.duplicate);
-      return done(grpc::Status::OK, std::move(response));
-    }
-    if (result.refusal == shard::AppendRefusal::kNotOwner) {
-      // The contention no longer matters, and its error would advise a retry.
-      is_contended_ = false;
-      return Refuse(txn.NotOwner(false_ones_, result.committed_end));
-    }
-    const bool mismatch = result.refusal == shard::AppendRefusal::kOffsetMismatch;
-    if (!mismatch && result.error != raft::RaftError::kFencedLeaderEpoch &&
-        result.error != raft::RaftError::kUnknownLeaderEpoch) {
-      const grpc::Status status = StatusOf(ErrorOf(parts_, result, IsLate()));
-      const bool unknown = result.outcome == shard::AppendResult::Outcome::kUnknown;
-      return unknown ? done(status, {}) : Refuse(status);
-    }
-    // Only the mark of a renewal was checked. N writers of one key would need N²/2 attempts for it.
-    if (!txn.HasKeyConditions()) return Append(nullptr);
-    is_contended_ |= mismatch;
-    // A mismatch comes with the proof of a ReadIndex.
-    if (mismatch) {
-      OnReadIndex(grpc::Status::OK, result.committed_end);
-    } else {
-      CatchUp();
-    }
-  }
-
-  void CatchUp() {
-    AskLeaderWatermark(parts_, options, topic(), partition.id, Then(&LocalTxn::OnReadIndex));
-  }
-
-  void OnReadIndex(const grpc::Status& status, Offset read_index) {
-    if (!status.ok()) return Refuse(status);
-    if (IsLate()) return Refuse(TableTimedOut().ToGrpc());
-    read_index_ = std::min(read_index, read_index_.value_or(read_index));
-    // A leader that was deposed meanwhile may never reach the offset.
-    CallOptions impatient = options;
-    impatient.may_forward = true;
-    AwaitReplica(tables_.readers(), impatient, topic(), partition.id, read_index,
-                 Then(&LocalTxn::OnCaughtUp));
-  }
-
-  void OnCaughtUp(const grpc::Status& status) {
-    if (status.ok()) {
-      Refresh();
-    } else {
-      Refuse(status);
-    }
-  }
-
-  // The lookup follows the refresh, so it sees each attempt that the table has.
-  void RefuseUnlessStored(const grpc::Status& verdict) {
+  // An earlier attempt may have committed, and a false `if_owner` comes before any other error. The
+  // lookup follows the refresh, so it sees each attempt that the table has.
+  Step RefuseUnlessStored(const grpc::Status& verdict) {
     const bool needs_log = stamp.has_value() || txn.Owner().has_value();
     if (!needs_log || Planted(Plant::kStampIsNotLookedUp) ||
         Planted(Plant::kStampIsLookedUpEarly)) {
-      return Refuse(verdict);
+      return std::unexpected(verdict);
     }
     verdict_ = verdict;
-    LookUpStamp();
+    return LookUpStamp();
   }
 
-  void LookUpStamp() {
+  shard::AppendCall LookUpStamp() const {
     BatchDraft draft;
     draft.record_count =
         static_cast<uint32_t>(txn.request().puts_size() + txn.request().deletes_size());
     shard::AppendCall call = CallWith(std::move(draft));
     call.only_looks_up = true;
-    call.done = Then(&LocalTxn::OnLookedUp);
-    Post(std::move(call));
+    return call;
   }
 
-  void OnLookedUp(const shard::AppendResult& result) {
-    const bool is_new = result.outcome == shard::AppendResult::Outcome::kRefused &&
-                        result.error == raft::RaftError::kNone &&
-                        result.refusal == shard::AppendRefusal::kNone;
-    if (!is_new) return OnAppended(result);
-    if (Planted(Plant::kStampIsLookedUpEarly)) {
-      Refresh();
-    } else {
-      Refuse(verdict_);
+  static bool IsAbsent(const shard::AppendResult& lookup) {
+    return lookup.outcome == shard::AppendResult::Outcome::kRefused &&
+           lookup.error == raft::RaftError::kNone && lookup.refusal == shard::AppendRefusal::kNone;
+  }
+
+  // Whether nothing was appended because a checked key or the epoch has changed.
+  static bool IsOvertaken(const shard::AppendResult& result) {
+    return result.refusal == shard::AppendRefusal::kOffsetMismatch ||
+           result.error == raft::RaftError::kFencedLeaderEpoch ||
+           result.error == raft::RaftError::kUnknownLeaderEpoch;
+  }
+
+  Outcome OutcomeOf(const shard::AppendResult* result) {
+    if (result == nullptr) return Refused(ShardQueueFull().ToGrpc());
+    if (result->outcome == shard::AppendResult::Outcome::kCommitted) {
+      // The next waiter's turn begins before the answer, or a holder could take its lock right
+      // back.
+      if (partition.leases_keys) turns_.NoteCommitted(partition.id, txn, result->base_offset);
+      v1::CommitResponse response;
+      *response.mutable_txn() = txn.Response(partition.id, {result->base_offset, result->epoch});
+      response.set_duplicate(result->duplicate);
+      return response;
     }
+    if (result->refusal == shard::AppendRefusal::kNotOwner) {
+      // The contention no longer matters, and its error would advise a retry.
+      is_contended_ = false;
+      return Refused(txn.NotOwner(false_ones_, result->committed_end));
+    }
+    const grpc::Status status = StatusOf(ErrorOf(parts_, *result, IsLate()));
+    if (result->outcome == shard::AppendResult::Outcome::kUnknown) return std::unexpected(status);
+    return Refused(status);
   }
 
   // Ends an attempt that has appended nothing.
-  void Refuse(grpc::Status status) {
+  Outcome Refused(grpc::Status status) const {
     // Otherwise the error would name whichever step has met the deadline.
     if (is_contended_ && IsLate()) {
       status = CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
@@ -244,7 +238,7 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
                          "expired: nothing was written, so retry")
                    .ToGrpc();
     }
-    done(WithMetadata(status, kOutcomeKey, kOutcomeRefused), {});
+    return std::unexpected(WithMetadata(status, kOutcomeKey, kOutcomeRefused));
   }
 
   KeyTables& tables_;
@@ -263,7 +257,12 @@ class LocalTxn : private TxnAttempt, public std::enable_shared_from_this<LocalTx
 }  // namespace
 
 void StartAttempt(KeyTables& tables, Turns& turns, TxnAttempt attempt) {
-  std::make_shared<LocalTxn>(tables, turns, std::move(attempt))->Start();
+  auto local = std::make_unique<LocalTxn>(tables, turns, std::move(attempt));
+  Task<Outcome> task = local->Run();
+  std::move(task).Start([local = std::move(local)](const Outcome& outcome) {
+    if (!outcome) return local->done(outcome.error(), {});
+    local->done(grpc::Status::OK, *outcome);
+  });
 }
 
 }  // namespace quorum::frontend
