@@ -29,7 +29,6 @@
 #include "grpc/reflection/v1alpha/reflection.pb.h"
 #include "quorum/v1/every_schema.h"
 #include "quorum/v1/log.pb.h"
-#include "service/frontend/keys/image_seal.h"
 #include "service/frontend/keys/table/key_tokens.h"
 #include "service/frontend/read/image_cursor.h"
 #include "service/frontend/write/append_request.h"
@@ -137,8 +136,7 @@ struct Batch {
 
 template <typename Topic, typename Entry>
 std::optional<CallError> ReadBatch(const Topic& topic, const Entry& entry,
-                                   const frontend::WireRecords& wire,
-                                   std::vector<Batch>* batches) {
+                                   const frontend::WireRecords& wire, std::vector<Batch>* batches) {
   std::vector<RecordFields> records;
   const auto keep = [&records](const RecordFields& record) {
     records.push_back(record);
@@ -277,28 +275,6 @@ Parser TokenParser(const char* name, const Token& seed,
   return {name, check, {FormatToken(seed, filter)}};
 }
 
-// The input is a place in a snapshot, as in a resume token behind its checksum. A tenant who has
-// the sealed token of one place must get no other with its seal.
-Parser SealParser() {
-  const frontend::ImagePlace granted{
-      {TopicId(7), 2}, {ImageKind::kFold, Offset(300), 9000, DigestOf("snapshot")}, 512, 3};
-  const std::string token = frontend::EncodeResumeToken(granted);
-  const Digest seal = frontend::DecodeResumeToken(frontend::SealImageToken(token))->image.digest;
-  const auto check = [token, seal](absl::string_view input) -> Rewritten {
-    std::string checksum;
-    AddLittleEndian(Crc32c(input), 4, &checksum);
-    auto place = frontend::DecodeResumeToken(absl::StrCat(checksum, input));
-    if (!place.has_value()) return std::nullopt;
-    const std::string own = frontend::EncodeResumeToken(*place);
-    const Digest digest = std::exchange(place->image.digest, seal);
-    CHECK(frontend::OpenImageToken(frontend::SealImageToken(own), digest.bytes()) == own);
-    const std::string forged = frontend::EncodeResumeToken(*place);
-    CHECK_EQ(frontend::OpenImageToken(forged, digest.bytes()).has_value(), own == token);
-    return own.substr(checksum.size());
-  };
-  return {"sealed_token", check, {token.substr(4)}};
-}
-
 // The generated pool has only the schemas that the program refers to.
 void LinkSchemas() {
   (void)grpc::health::v1::HealthCheckRequest::descriptor();
@@ -327,14 +303,13 @@ std::vector<Parser> Parsers() {
       frontend::ParseWatchToken));
   parsers.push_back(TokenParser("history_token",
                                 frontend::HistoryToken{TopicId(7),
-                                                        1'700'000'000'000,
-                                                        2,
-                                                        {Offset(300), Epoch(2)},
-                                                        Offset(5),
-                                                        Offset(90),
-                                                        "place"},
+                                                       1'700'000'000'000,
+                                                       2,
+                                                       {Offset(300), Epoch(2)},
+                                                       Offset(5),
+                                                       Offset(90),
+                                                       "place"},
                                 frontend::ParseHistoryToken));
-  parsers.push_back(SealParser());
   for (const Method& method : AllMethods()) {
     const std::string name = absl::StrReplaceAll(method.path + 1, {{"/", "."}});
     const pb::MethodDescriptor* declared =

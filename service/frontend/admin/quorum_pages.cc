@@ -120,6 +120,22 @@ void FinishQuorumPage(const QuorumPage& page, v1::DescribeQuorumResponse* respon
   }
 }
 
+// The digest of a snapshot would let a tenant test guesses about its neighbours' values.
+void FinishWithoutDigests(
+    const ClientCall<v1::DescribeQuorumRequest, v1::DescribeQuorumResponse>& call) {
+  const bool observes = HasRight(call.options.caller.get(), Right::kObserve, std::nullopt);
+  for (v1::DescribeQuorumResponse::Topic& topic : *call.response->mutable_topics()) {
+    const auto has = [&](Right right) {
+      return HasRight(call.options.caller.get(), right, topic.topic());
+    };
+    if (has(Right::kRead) || has(Right::kManage) || observes) continue;
+    for (auto& partition : *topic.mutable_partitions()) {
+      if (partition.has_image()) partition.mutable_image()->clear_digest();
+    }
+  }
+  call.Finish(grpc::Status::OK);
+}
+
 }  // namespace
 
 void ServeDescribeQuorum(
@@ -132,7 +148,7 @@ void ServeDescribeQuorum(
       return call.Fail(InvalidField("page_size", "is required with a page_token"));
     }
     return ReadPartitions<DescribeQuorumTraits>(call.parts, request, call.options, call.response,
-                                                call.FinishOkCallback());
+                                                [call] { FinishWithoutDigests(call); });
   }
   const std::optional<PagePlace> first = PlaceOfToken(request);
   if (!first.has_value()) {
@@ -144,7 +160,7 @@ void ServeDescribeQuorum(
         std::make_shared<QuorumPage>(PlanQuorumPage(call.parts, call.request, *first));
     const auto finish = [call, page] {
       FinishQuorumPage(*page, call.response);
-      call.Finish(grpc::Status::OK);
+      FinishWithoutDigests(call);
     };
     ReadPartitions<DescribeQuorumTraits>(call.parts, page->request, resolved, call.response,
                                          finish);

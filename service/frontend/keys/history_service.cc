@@ -9,14 +9,15 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "base/plant.h"
+#include "base/task.h"
 #include "base/text/quantities.h"
 #include "quorum/v1/history.pb.h"
-#include "service/frontend/keys/image_seal.h"
 #include "service/frontend/keys/table/key_records.h"
 #include "service/frontend/keys/table/key_tables.h"
 #include "service/frontend/keys/table/key_tokens.h"
@@ -33,6 +34,7 @@ namespace {
 using google::protobuf::util::TimeUtil;
 using HistoryCall = ClientCall<v1::HistoryRequest, v1::HistoryResponse>;
 using LeaderOffsets = v1::ListOffsetsResponse::Topic;
+using LeaderOffsetsDone = std::function<void(const grpc::Status&, const LeaderOffsets&)>;
 
 constexpr uint64_t kHistoryScanBytes = uint64_t{16} << 20;
 // The reads of a page double from this size, so that a short page does not pay for a long read.
@@ -46,66 +48,94 @@ int64_t CompleteSinceMs(const LeaderOffsets& offsets) {
   return latest;
 }
 
-// Answers one page. `at_` is all that the next page needs, so it becomes the page token. The flow
-// scans the partitions in order, and always waits for one completion:
-//
-//   OnAllOffsets  Only on the first page. The leaders say how far back each history is complete.
-//   OnOffsets     A partition is opened, at the start of a page or after the one before it. The
-//                 first time fixes `at_.end`, so that later writes cannot prolong the scan. Later
-//                 pages only check that no recovery has replaced the log.
-//   OnImageHead   Only if a tenant's page begins inside the snapshot. Its token is sealed
-//                 (image_seal.h), and the snapshot's first page has the digest that opens it.
-//   OnRead        The records up to `at_.image_end` come from the snapshot, and the others from the
-//                 log. Any other snapshot means that a compaction has overtaken the scan, and the
-//                 call fails, because it would skip changes. Only a scan from offset 0 that has
-//                 read nothing yet opens its partition again instead.
-class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
+// Fills one page, and scans the partitions in order. `at_` is all that the next page needs, so it
+// becomes the page token.
+class HistoryFlow {
  public:
-  HistoryFlow(ReadParts& readers, const HistoryCall& call, const KeyTopic& topic,
-              HistoryFilter filter)
-      : readers_(readers), call_(call), topic_(topic), filter_(std::move(filter)) {
+  HistoryFlow(ReadParts& readers, SnapshotMarks& marks, const HistoryCall& call,
+              const KeyTopic& topic, HistoryFilter filter)
+      : readers_(readers), marks_(marks), call_(call), topic_(topic), filter_(std::move(filter)) {
     topic_.options.may_forward = true;
     const MonoTime now = call.parts.clock.Now();
     page_ends_at_ = now + (topic.options.deadline - now) / 4;
   }
 
-  void Start(const std::optional<HistoryToken>& token) {
-    auto partitions = topic_.PartitionsOf(filter_.keys);
-    if (!partitions) return call_.Fail(partitions.error());
-    const auto& all = *partitions;
-    last_partition_ = all.back();
-    at_ = token.value_or(HistoryToken{topic_.view->id, 0, all.front()});
-    if (const auto error = CheckTopicId(topic_.options, *topic_.view, at_.topic))
-      return call_.Fail(*error);
-    if (at_.partition < all.front() || at_.partition > all.back()) {
-      return call_.Fail(InvalidField("page_token", "names a partition that the topic lacks"));
+  Task<grpc::Status> FillPage(std::optional<HistoryToken> token) {
+    const auto all = topic_.PartitionsOf(filter_.keys);
+    if (!all) co_return all.error().ToGrpc();
+    at_ = token.value_or(HistoryToken{topic_.view->id, 0, all->front()});
+    if (auto error = CheckTopicId(topic_.options, *topic_.view, at_.topic))
+      co_return error->ToGrpc();
+    if (at_.partition < all->front() || at_.partition > all->back()) {
+      co_return InvalidField("page_token", "names a partition that the topic lacks").ToGrpc();
     }
-    is_sealed_ = is_confined_ && !at_.image_token.empty();
-    if (token.has_value()) return OpenPartition();
-    AskLeaderOffsets(call_.parts, topic_, all, std::nullopt, Then(&HistoryFlow::OnAllOffsets));
+    if (is_confined_ && !at_.image_token.empty()) {
+      co_return InvalidField("page_token", "was not given to this caller: begin again").ToGrpc();
+    }
+    if (!token.has_value()) {
+      // A time that any partition cannot serve fails the call before it has returned an entry.
+      const auto [status, offsets] = co_await AskLeaders(*all, std::nullopt);
+      if (!status.ok()) co_return status;
+      at_.complete_since_ms = CompleteSinceMs(offsets);
+      if (!Reaches(offsets)) co_return Compacted(offsets);
+    }
+    do {
+      const grpc::Status& status = co_await ScanPartition();
+      if (!status.ok()) co_return status;
+    } while (at_.partition <= all->back() && !IsPageDone());
+    response_.set_topic_id(at_.topic.value());
+    if (at_.complete_since_ms > 0) {
+      EncodeTime(at_.complete_since_ms, response_.mutable_complete_since());
+    }
+    if (is_confined_) at_.image_token.clear();
+    if (at_.partition <= all->back()) response_.set_next_page_token(FormatToken(at_, filter_));
+    co_return grpc::Status::OK;
   }
 
  private:
-  template <typename Result>
-  std::function<void(const grpc::Status&, const Result&)> Then(
-      void (HistoryFlow::*step)(const Result&)) {
-    return [self = shared_from_this(), step](const grpc::Status& status, const Result& result) {
-      if (status.ok()) {
-        ((*self).*step)(result);
-      } else {
-        self->call_.Finish(status);
-      }
-    };
+  using Asked =
+      CompletionAwaiter<std::function<void(LeaderOffsetsDone)>, grpc::Status, LeaderOffsets>;
+
+  Asked AskLeaders(std::vector<uint32_t> partitions, std::optional<int64_t> timestamp_ms) {
+    return Asked([this, partitions = std::move(partitions), timestamp_ms](LeaderOffsetsDone done) {
+      AskLeaderOffsets(call_.parts, topic_, partitions, timestamp_ms, std::move(done));
+    });
   }
 
-  // A time that any partition cannot serve fails the call before it has returned an entry.
-  void OnAllOffsets(const LeaderOffsets& offsets) {
-    at_.complete_since_ms = CompleteSinceMs(offsets);
-    if (Reaches(offsets)) {
-      OpenPartition();
-    } else {
-      FailCompacted(offsets);
-    }
+  // Reads until the page is done, or `at_` stands at the beginning of a partition.
+  //
+  // The records up to `at_.image_end` come from the snapshot, and the others from the log. Any
+  // other snapshot means that a compaction has overtaken the scan, and the call fails, because it
+  // would skip changes. Only a scan from offset 0 that has read nothing yet begins again instead.
+  Task<grpc::Status> ScanPartition() {
+    const auto [asked, offsets] =
+        co_await AskLeaders({at_.partition}, has_begun() ? std::nullopt : filter_.since_ms);
+    if (!asked.ok()) co_return asked;
+    if (const grpc::Status status = Open(offsets); !status.ok()) co_return status;
+    do {
+      const auto [status, page] = co_await Completion<grpc::Status, v1::ReadResponse>(
+          [this](auto done) { ReadPage(readers_, topic_.options, NextRead(), done); });
+      if (!status.ok()) co_return status;
+      const size_t scanned = page.ByteSizeLong();
+      response_.set_scanned_bytes(response_.scanned_bytes() + scanned);
+      if (const auto& caller = call_.context.caller()) caller->NoteScanned(scanned);
+      const Offset image_end(page.snapshot_begin().snapshot().end_offset());
+      // Only the first Read of a snapshot has no token, and a page that ended in it repeats it.
+      const bool expects_image = at_.image_token.empty() && at_.next < at_.image_end;
+      if (at_.next == Offset(0) && at_.image_token.empty() && !filter_.since_ms.has_value()) {
+        // The leader has vouched for no newer snapshot than its own.
+        if (image_end > leaders_image_end_) co_return EnterPartition(at_.partition);
+        at_.image_end = image_end;
+      } else if ((expects_image ? image_end != at_.image_end : page.has_snapshot_begin()) &&
+                 !Planted(Plant::kHistoryPassesReset)) {
+        const auto [known, now] = co_await AskLeaders({at_.partition}, std::nullopt);
+        co_return known.ok() ? Compacted(now) : known;
+      }
+      if (const auto error = TakeRecords(page)) co_return error->ToGrpc();
+      if (at_.next >= at_.end.offset) co_return EnterPartition(at_.partition + 1);
+    } while (!IsPageDone());
+    if (is_confined_ && !at_.image_token.empty()) marks_.Add(Snapshot(), passed_, at_.image_token);
+    co_return grpc::Status::OK;
   }
 
   bool Reaches(const LeaderOffsets& offsets) const {
@@ -114,63 +144,41 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
   }
   bool has_begun() const { return at_.end.epoch > Epoch(0); }
 
-  void OpenPartition() {
-    AskLeaderOffsets(call_.parts, topic_, {at_.partition},
-                     has_begun() ? std::nullopt : filter_.since_ms, Then(&HistoryFlow::OnOffsets));
-  }
-
-  void OnOffsets(const LeaderOffsets& offsets) {
+  // The first time fixes `at_.end`, so that later writes cannot prolong the scan. Later pages only
+  // check that no recovery has replaced the log.
+  grpc::Status Open(const LeaderOffsets& offsets) {
     const v1::ListOffsetsResponse::Partition& own = offsets.partitions(0);
     if (!has_begun()) {
-      if (!Reaches(offsets)) return FailCompacted(offsets);
+      if (!Reaches(offsets)) return Compacted(offsets);
       at_.end = {Offset(own.latest_offset()), Epoch(own.leader_epoch())};
       at_.next = Offset(own.timestamp_offset());
       // A compaction may have come since the first page.
       at_.complete_since_ms = std::max(at_.complete_since_ms, CompleteSinceMs(offsets));
       leaders_image_end_ = Offset(own.earliest_offset());
     } else if (GenerationOf(Epoch(own.leader_epoch())) != GenerationOf(at_.end.epoch)) {
-      return call_.Fail(
-          CallError(v1::ERROR_REASON_RECORDS_LOST,
-                    "a recovery from a lost majority has come between the pages: begin again")
-              .With("offset", at_.end.offset.value())
-              .With("last_epoch", at_.end.epoch.value()));
+      return CallError(v1::ERROR_REASON_RECORDS_LOST,
+                       "a recovery from a lost majority has come between the pages: begin again")
+          .With("offset", at_.end.offset.value())
+          .With("last_epoch", at_.end.epoch.value())
+          .ToGrpc();
     }
-    Read();
+    if (is_confined_ && at_.next < at_.image_end) {
+      std::tie(passed_, at_.image_token) = marks_.Before(Snapshot(), at_.next);
+    }
+    return grpc::Status::OK;
   }
 
-  v1::ReadRequest NewRead() const {
+  SnapshotMarks::Snapshot Snapshot() const {
+    return {{at_.topic, at_.partition}, GenerationOf(at_.end.epoch), at_.image_end};
+  }
+
+  v1::ReadRequest NextRead() const {
     v1::ReadRequest request;
     request.set_topic(topic_.view->name);
     request.set_topic_id(at_.topic.value());
     request.set_partition(at_.partition);
     request.set_min_offset(at_.end.offset.value());
     request.set_end_offset(at_.end.offset.value());
-    return request;
-  }
-
-  void ReadImageHead() {
-    v1::ReadRequest request = NewRead();
-    request.set_offset(0);
-    request.set_max_records(1);
-    ReadPage(readers_, topic_.options, std::move(request), Then(&HistoryFlow::OnImageHead));
-  }
-
-  void OnImageHead(const v1::ReadResponse& page) {
-    if (Offset(page.snapshot_begin().snapshot().end_offset()) != at_.image_end) {
-      return FailOvertaken();
-    }
-    const auto opened = OpenImageToken(at_.image_token, page.snapshot_begin().sha256());
-    if (!opened.has_value()) {
-      return call_.Fail(InvalidField("page_token", "was not given to this caller: begin again"));
-    }
-    at_.image_token = *opened;
-    is_sealed_ = false;
-    Read();
-  }
-
-  void Read() {
-    if (is_sealed_) return ReadImageHead();
-    v1::ReadRequest request = NewRead();
     if (!at_.image_token.empty()) {
       request.set_resume_token(at_.image_token);
     } else {
@@ -178,46 +186,30 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
     }
     request.set_max_bytes(
         static_cast<int64_t>(std::max(kHistoryReadBytesMin, response_.scanned_bytes())));
-    ReadPage(readers_, topic_.options, std::move(request), Then(&HistoryFlow::OnRead));
+    return request;
   }
 
-  void OnRead(const v1::ReadResponse& page) {
-    const size_t scanned = page.ByteSizeLong();
-    response_.set_scanned_bytes(response_.scanned_bytes() + scanned);
-    if (const auto& caller = call_.context.caller()) caller->NoteScanned(scanned);
-    const Offset image_end(page.snapshot_begin().snapshot().end_offset());
-    // Only the first Read of a snapshot has no token, and a page that ended in it repeats it.
-    const bool expects_image = at_.image_token.empty() && at_.next < at_.image_end;
-    if (at_.next == Offset(0) && at_.image_token.empty() && !filter_.since_ms.has_value()) {
-      // The leader has vouched for no newer snapshot than its own.
-      if (image_end > leaders_image_end_) return EnterPartition(at_.partition);
-      at_.image_end = image_end;
-    } else if ((expects_image ? image_end != at_.image_end : page.has_snapshot_begin()) &&
-               !Planted(Plant::kHistoryPassesReset)) {
-      return FailOvertaken();
-    }
+  std::optional<CallError> TakeRecords(const v1::ReadResponse& page) {
     const size_t bytes_before = entry_bytes_;
     bool took_all = true;
-    const auto error = VisitPageKeys(page, [&](const RecordView& record, int64_t appended_ms) {
+    Offset passed = passed_;
+    auto error = VisitPageKeys(page, [&](const RecordView& record, int64_t appended_ms) {
       took_all = took_all && Take(record, appended_ms);
+      passed = record.offset + 1;
     });
-    if (error.has_value()) return call_.Fail(*error);
+    if (error.has_value()) return error;
     if (entry_bytes_ > bytes_before) {
       // The response is in memory twice until gRPC has sent it: as a message, and as its bytes.
       auto charge = TakeForResponse(call_.parts, 2 * (entry_bytes_ - bytes_before));
-      if (!charge) return call_.Fail(NoMemoryForReaders());
+      if (!charge) return NoMemoryForReaders();
       call_.context.Keep(Share(std::move(charge)));
     }
     if (took_all) {
       at_.next = std::max(at_.next, Offset(page.next_offset()));
       at_.image_token = page.resume_token();
+      passed_ = passed;
     }
-    if (at_.next >= at_.end.offset) return EnterPartition(at_.partition + 1);
-    if (IsPageDone()) {
-      Answer();
-    } else {
-      Read();
-    }
+    return std::nullopt;
   }
 
   // Returns false if the scan must stop before this record.
@@ -247,13 +239,10 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
     return true;
   }
 
-  void EnterPartition(uint32_t partition) {
+  grpc::Status EnterPartition(uint32_t partition) {
     at_ = {at_.topic, at_.complete_since_ms, partition};
-    if (partition > last_partition_ || IsPageDone()) {
-      Answer();
-    } else {
-      OpenPartition();
-    }
+    passed_ = Offset(0);
+    return grpc::Status::OK;
   }
 
   bool IsFull() const {
@@ -267,21 +256,7 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
            call_.parts.clock.Now() >= page_ends_at_;
   }
 
-  void Answer() {
-    response_.set_topic_id(at_.topic.value());
-    if (at_.complete_since_ms > 0)
-      EncodeTime(at_.complete_since_ms, response_.mutable_complete_since());
-    if (is_confined_) at_.image_token = SealImageToken(at_.image_token);
-    if (at_.partition <= last_partition_) response_.set_next_page_token(FormatToken(at_, filter_));
-    call_.Finish(grpc::Status::OK);
-  }
-
-  void FailOvertaken() {
-    AskLeaderOffsets(call_.parts, topic_, {at_.partition}, std::nullopt,
-                     Then(&HistoryFlow::FailCompacted));
-  }
-
-  void FailCompacted(const LeaderOffsets& offsets) {
+  grpc::Status Compacted(const LeaderOffsets& offsets) const {
     const std::string time =
         text::FormatTime(std::max(at_.complete_since_ms, CompleteSinceMs(offsets)));
     const CleanupPolicy& policy = topic_.view->policy;
@@ -299,10 +274,11 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
                                  "the history of ", topic_.view->name, " is complete only since ",
                                  time, "; the topic has ", setting, cap));
     if (is_capped) error.With("capped_by", "max.compaction.lag.ms");
-    call_.Fail(error.With("complete_since", time));
+    return error.With("complete_since", time).ToGrpc();
   }
 
   ReadParts& readers_;
+  SnapshotMarks& marks_;
   const HistoryCall call_;
   v1::HistoryResponse& response_ = *call_.response;
   KeyTopic topic_;
@@ -310,10 +286,9 @@ class HistoryFlow : public std::enable_shared_from_this<HistoryFlow> {
   const bool is_confined_ = IsConfined(call_.options.caller.get());
   // Slow disks and far leaders make a page short, instead of failing it.
   MonoTime page_ends_at_;
-  uint32_t last_partition_ = 0;
   HistoryToken at_;
-  // `at_.image_token` has come from a tenant, and is not opened yet.
-  bool is_sealed_ = false;
+  // The records before `at_.image_token` lie below this offset. No token of a client sets it.
+  Offset passed_;
   Offset leaders_image_end_;
   size_t entry_bytes_ = 0;
 };
@@ -337,7 +312,7 @@ std::optional<CallError> CheckHistory(const v1::HistoryRequest& request, size_t 
   return std::nullopt;
 }
 
-void ServeHistory(ReadParts& readers, const HistoryCall& call) {
+void ServeHistory(ReadParts& readers, SnapshotMarks& marks, const HistoryCall& call) {
   const v1::HistoryRequest& request = call.request;
   if (const auto error = CheckHistory(request, call.parts.limits.key_page_entries_max))
     return call.Fail(*error);
@@ -352,8 +327,9 @@ void ServeHistory(ReadParts& readers, const HistoryCall& call) {
   AskedTopic asked = TopicAskedBy(request, /*needs_all=*/true);
   asked.service = "HistoryService";
   if (token.has_value() && !asked.id.has_value()) asked.id = token->topic;
-  const auto start = [&readers, call, filter, token](const KeyTopic& topic) {
-    std::make_shared<HistoryFlow>(readers, call, topic, filter)->Start(token);
+  const auto start = [&readers, &marks, call, filter, token](const KeyTopic& topic) {
+    const auto flow = std::make_shared<HistoryFlow>(readers, marks, call, topic, filter);
+    flow->FillPage(token).Start([flow, call](const grpc::Status& status) { call.Finish(status); });
   };
   FindKeyTopic(call.parts, call.options, asked, start,
                [call](const CallError& error) { call.Fail(error); });
@@ -364,7 +340,9 @@ void ServeHistory(ReadParts& readers, const HistoryCall& call) {
 HistoryService::HistoryService(KeyTables& tables)
     : ClientService("quorum.v1.HistoryService", tables.parts()) {
   AddCall<v1::HistoryRequest, v1::HistoryResponse>(
-      "History", [&readers = tables.readers()](const auto& call) { ServeHistory(readers, call); });
+      "History", [this, &readers = tables.readers()](const auto& call) {
+        ServeHistory(readers, marks_, call);
+      });
 }
 
 }  // namespace quorum::frontend

@@ -15,6 +15,7 @@
 
 #include "absl/strings/string_view.h"
 #include "service/rpc/call_error.h"
+#include "service/rpc/dispatch/rights.h"
 
 namespace quorum::v1 {
 class DescribeCallerResponse;
@@ -31,6 +32,8 @@ class Caller {
   virtual bool is_node() const = 0;
   // Whether the caller's ACLs let it see this topic in a listing.
   virtual bool CanSee(absl::string_view topic) const = 0;
+  // Whether the caller has `right` on the whole topic, or on the cluster without a topic.
+  virtual bool Has(Right right, const std::optional<std::string>& topic) const = 0;
   // Whether a client has sent the request itself, and has the method's right only on some keys of
   // the topic. Its keys are checked, but it must choose nothing else that reaches other keys.
   virtual bool IsConfined() const = 0;
@@ -57,6 +60,10 @@ class Caller {
 // Whether a list may show the topic. `caller` is null on a node without TLS.
 inline bool IsShown(const Caller* caller, absl::string_view topic) {
   return caller == nullptr || caller->CanSee(topic);
+}
+
+inline bool HasRight(const Caller* caller, Right right, const std::optional<std::string>& topic) {
+  return caller == nullptr || caller->Has(right, topic);
 }
 
 inline bool IsConfined(const Caller* caller) { return caller != nullptr && caller->IsConfined(); }

@@ -347,6 +347,11 @@ bool CallAuthorizer::CanSee(absl::string_view topic) const {
   return is_node() || MayWaive() || (table_ != nullptr && table_->MayDescribe(principal_, topic));
 }
 
+bool CallAuthorizer::Has(Right right, const std::optional<std::string>& topic) const {
+  MutexLock lock(&mutex_);
+  return Holds({right, topic});
+}
+
 // The credential decides, because any client can set `forwarded_by`.
 bool CallAuthorizer::IsConfined() const {
   MutexLock lock(&mutex_);

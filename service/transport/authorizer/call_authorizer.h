@@ -61,6 +61,7 @@ class CallAuthorizer final : public Caller {
   const std::string& principal() const override { return principal_; }
   bool is_node() const override { return credential_.is_node(); }
   bool CanSee(absl::string_view topic) const override;
+  bool Has(Right right, const std::optional<std::string>& topic) const override;
   bool IsConfined() const override;
   std::optional<CallError> AuthorizeTopic(const std::string& topic) override;
   void Describe(v1::DescribeCallerResponse* response) const override;

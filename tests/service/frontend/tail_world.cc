@@ -49,6 +49,9 @@ class NamedCaller final : public Caller {
   const std::string& principal() const override { return name_; }
   bool is_node() const override { return false; }
   bool CanSee(absl::string_view /*topic*/) const override { return true; }
+  bool Has(Right /*right*/, const std::optional<std::string>& /*topic*/) const override {
+    return true;
+  }
   bool IsConfined() const override { return false; }
   std::optional<CallError> AuthorizeTopic(const std::string& topic) override {
     if (denied_.count(topic) == 0) return std::nullopt;

@@ -208,8 +208,8 @@ TEST(MethodsTest, APlantedFieldIsFoundInEachRequestThatHoldsIt) {
 }
 
 // The fields of a tenant's requests that lead to no other key. A page token of List stays within
-// its prefix, and History seals its own (service/frontend/keys/image_seal.h). Only a node may send
-// a tenant's `producer`.
+// its prefix, and one of History names no byte (service/frontend/keys/snapshot_marks.h). Only a
+// node may send a tenant's `producer`.
 constexpr char kFieldsWithoutKeys[] =
     "binary binary_value cluster_id committed_epoch committed_offset forwarded_by if_absent "
     "if_binary_value if_owner if_value if_version keys_only min_offset no_forward page_size "
