@@ -5774,6 +5774,7 @@ type DescribeQuorumResponse_Partition struct {
 	// True when the answer comes from a replica that does not lead the partition.
 	Stale bool `protobuf:"varint,17,opt,name=stale,proto3" json:"stale,omitempty"`
 	// The adopted image, which stands for the records below its end. Absent while the log is whole.
+	// Its `digest` needs the role `read` or `manage` on the whole topic, or `observe`.
 	Image *ImageId `protobuf:"bytes,18,opt,name=image,proto3" json:"image,omitempty"`
 	// The number of committed offsets above the end of `image`, which a new reader gets from the
 	// log. Absent without `image` or `high_watermark`.

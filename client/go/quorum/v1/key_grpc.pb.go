@@ -90,7 +90,8 @@ type KeyServiceClient interface {
 	// LogService.Tail gives every record that is not yet compacted.
 	//
 	// Changes are ordered within a partition only. After `synced`, those of one Txn arrive in one
-	// message. A node that may be stale ends the stream with UNAVAILABLE.
+	// message. A node that may be stale ends the stream with UNAVAILABLE. Reconnect after each end
+	// that allows a retry (docs/errors.md, "When to retry").
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResponse], error)
 }
 
@@ -249,7 +250,8 @@ type KeyServiceServer interface {
 	// LogService.Tail gives every record that is not yet compacted.
 	//
 	// Changes are ordered within a partition only. After `synced`, those of one Txn arrive in one
-	// message. A node that may be stale ends the stream with UNAVAILABLE.
+	// message. A node that may be stale ends the stream with UNAVAILABLE. Reconnect after each end
+	// that allows a retry (docs/errors.md, "When to retry").
 	Watch(*WatchRequest, grpc.ServerStreamingServer[WatchResponse]) error
 	mustEmbedUnimplementedKeyServiceServer()
 }

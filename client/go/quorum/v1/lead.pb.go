@@ -499,7 +499,7 @@ type DescribeOwnersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The topic's name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// The name of the group. Empty: "lead".
+	// The name of the group, as in Join. Empty: "lead".
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// The id that the topic must have, from an earlier answer. With another id the result is
 	// TOPIC_REPLACED. Absent: not checked.
@@ -649,7 +649,7 @@ type WatchOwnersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The topic's name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// The name of the group. Empty: "lead".
+	// The name of the group, as in Join. Empty: "lead".
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// The id that the topic must have, from an earlier answer. With another id the result is
 	// TOPIC_REPLACED. Absent: not checked.
@@ -795,6 +795,10 @@ type LeadRequest_Join struct {
 	TopicId *uint64 `protobuf:"varint,2,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
 	// The name of the group, which is also the name of its producer in each partition; at most 255
 	// bytes. Empty: "lead". A topic has at most 100 groups, and a group at most 1,000 members.
+	//
+	// A member of a consumer group (docs/consume.md) must send the name of the topic that it reads,
+	// while `topic` is the group's topic. With any other name it does not exclude the members of
+	// the libraries and of quorumctl, so both would handle every record.
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	// The id of the member, such as the name of its pod; 1 to 255 bytes. Each running copy needs its
 	// own.

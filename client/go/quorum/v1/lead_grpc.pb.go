@@ -48,12 +48,14 @@ type LeadServiceClient interface {
 	// 2. Send a `heartbeat` at once, and then one in each `heartbeat_interval`. Keep reading.
 	// 3. On `grant`: read the partition up to `data_end`, and then append with the granted producer.
 	// 4. On `lost`: stop working on the partition.
-	// 5. Join again, with the same `instance` and with all owned partitions as `claims`, if the stream
-	//    ends with UNAVAILABLE or RESOURCE_EXHAUSTED. Do so too, at another node, after a third of
-	//    `timeout` without an `alive`. Work may go on meanwhile. Close the old stream only after
-	//    `joined` has come on the new one, because a closed stream counts as the end of the member.
-	//    After such a silence set `no_forward`, because a node that is cut off would hold the join.
-	//    Clear it for a node that has answered NOT_LEADER, and after another third of `timeout`.
+	// 5. Join again, with the same `instance` and with all owned partitions as `claims`, after each
+	//    end of the stream that allows a retry (docs/errors.md, "When to retry"). That includes
+	//    UNKNOWN, which some gRPC libraries report for a lost connection. Join again too, at another
+	//    node, after a third of `timeout` without an `alive`. Work may go on meanwhile. Close the
+	//    old stream only after `joined` has come on the new one, because a closed stream counts as
+	//    the end of the member. After such a silence set `no_forward`, because a node that is cut off
+	//    would hold the join. Clear it for a node that has answered NOT_LEADER, and after another
+	//    third of `timeout`.
 	// 6. Stop after MEMBER_REPLACED, because another process has the same `member` id.
 	//
 	// Such a member delays each planned move until the coordinator gives up waiting for it. For quick
@@ -83,7 +85,8 @@ type LeadServiceClient interface {
 	DescribeOwners(ctx context.Context, in *DescribeOwnersRequest, opts ...grpc.CallOption) (*DescribeOwnersResponse, error)
 	// Streams the answer of DescribeOwners: once at the start, and again after changes. Each message
 	// is complete and replaces the one before it, so a slow reader only skips states. The stream ends
-	// with UNAVAILABLE when the coordinator changes or a process on its path ends: call again.
+	// when the coordinator changes or a process on its path ends. Call again after each end that
+	// allows a retry (docs/errors.md, "When to retry").
 	//
 	// Errors: those of DescribeOwners, also while the stream is open.
 	WatchOwners(ctx context.Context, in *WatchOwnersRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchOwnersResponse], error)
@@ -159,12 +162,14 @@ type LeadServiceServer interface {
 	// 2. Send a `heartbeat` at once, and then one in each `heartbeat_interval`. Keep reading.
 	// 3. On `grant`: read the partition up to `data_end`, and then append with the granted producer.
 	// 4. On `lost`: stop working on the partition.
-	// 5. Join again, with the same `instance` and with all owned partitions as `claims`, if the stream
-	//    ends with UNAVAILABLE or RESOURCE_EXHAUSTED. Do so too, at another node, after a third of
-	//    `timeout` without an `alive`. Work may go on meanwhile. Close the old stream only after
-	//    `joined` has come on the new one, because a closed stream counts as the end of the member.
-	//    After such a silence set `no_forward`, because a node that is cut off would hold the join.
-	//    Clear it for a node that has answered NOT_LEADER, and after another third of `timeout`.
+	// 5. Join again, with the same `instance` and with all owned partitions as `claims`, after each
+	//    end of the stream that allows a retry (docs/errors.md, "When to retry"). That includes
+	//    UNKNOWN, which some gRPC libraries report for a lost connection. Join again too, at another
+	//    node, after a third of `timeout` without an `alive`. Work may go on meanwhile. Close the
+	//    old stream only after `joined` has come on the new one, because a closed stream counts as
+	//    the end of the member. After such a silence set `no_forward`, because a node that is cut off
+	//    would hold the join. Clear it for a node that has answered NOT_LEADER, and after another
+	//    third of `timeout`.
 	// 6. Stop after MEMBER_REPLACED, because another process has the same `member` id.
 	//
 	// Such a member delays each planned move until the coordinator gives up waiting for it. For quick
@@ -194,7 +199,8 @@ type LeadServiceServer interface {
 	DescribeOwners(context.Context, *DescribeOwnersRequest) (*DescribeOwnersResponse, error)
 	// Streams the answer of DescribeOwners: once at the start, and again after changes. Each message
 	// is complete and replaces the one before it, so a slow reader only skips states. The stream ends
-	// with UNAVAILABLE when the coordinator changes or a process on its path ends: call again.
+	// when the coordinator changes or a process on its path ends. Call again after each end that
+	// allows a retry (docs/errors.md, "When to retry").
 	//
 	// Errors: those of DescribeOwners, also while the stream is open.
 	WatchOwners(*WatchOwnersRequest, grpc.ServerStreamingServer[WatchOwnersResponse]) error

@@ -1147,8 +1147,11 @@ type isTailRequest_Start interface {
 }
 
 type TailRequest_Offset struct {
-	// At this offset. Range [0, 2^62). If it is beyond the end of the log, the stream waits until
-	// the log reaches it.
+	// At this offset. Range [0, 2^62). If it is beyond the end of the log, the stream reports
+	// `caught_up`, waits until the log reaches the offset, and skips the records below it.
+	//
+	// So check a stored position before you continue there. Call ListOffsets with `linearizable`.
+	// If the position is above `latest_offset`, it does not belong to this log: stop.
 	Offset int64 `protobuf:"varint,3,opt,name=offset,proto3,oneof"`
 }
 

@@ -76,9 +76,10 @@ type LogServiceClient interface {
 	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
 	AppendStream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[AppendBatchRequest, AppendBatchResponse], error)
 	// Streams the committed records of one partition in order, without a gap or a repeat, until the
-	// end that the request names. The stream stays open when the leader changes. It ends with
-	// UNAVAILABLE when a process on its path ends: call Tail again, and start at the last
-	// `resume_token` or `next_offset`, with its `last_epoch` and the `topic_id` of the stream.
+	// end that the request names. The stream stays open when the leader changes, but ends when a
+	// process on its path ends. gRPC libraries report that as UNAVAILABLE, UNKNOWN or another code.
+	// After each end that allows a retry (docs/errors.md, "When to retry"), call Tail again. Start at
+	// the last `resume_token` or `next_offset`, with its `last_epoch` and the stream's `topic_id`.
 	//
 	// A node may be unable to vouch for being current, because it is cut off or far behind, or
 	// because its disk is full or hangs. It then sends the records that it has, and a `progress` with
@@ -330,9 +331,10 @@ type LogServiceServer interface {
 	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
 	AppendStream(grpc.BidiStreamingServer[AppendBatchRequest, AppendBatchResponse]) error
 	// Streams the committed records of one partition in order, without a gap or a repeat, until the
-	// end that the request names. The stream stays open when the leader changes. It ends with
-	// UNAVAILABLE when a process on its path ends: call Tail again, and start at the last
-	// `resume_token` or `next_offset`, with its `last_epoch` and the `topic_id` of the stream.
+	// end that the request names. The stream stays open when the leader changes, but ends when a
+	// process on its path ends. gRPC libraries report that as UNAVAILABLE, UNKNOWN or another code.
+	// After each end that allows a retry (docs/errors.md, "When to retry"), call Tail again. Start at
+	// the last `resume_token` or `next_offset`, with its `last_epoch` and the stream's `topic_id`.
 	//
 	// A node may be unable to vouch for being current, because it is cut off or far behind, or
 	// because its disk is full or hangs. It then sends the records that it has, and a `progress` with
