@@ -14,13 +14,15 @@
 
 namespace quorum {
 
+using Work = std::move_only_function<void()>;
+
 // A few threads for work whose length depends on a request, such as splitting record batches or
 // encoding large responses. A shard (one of the node's event-loop threads, which run the Raft
 // replicas) runs the completion callbacks of calls itself. Long work there would delay the votes
 // and commits of all partitions of the shard. So a callback hands such work to these threads.
 //
 //   call.done = [this](shard::ReadResult read) {
-//     workers.Post([this, read = Share(std::move(read))] { Encode(*read); });
+//     workers.Post([this, read = std::move(read)] { Encode(read); });
 //   };
 //
 // With several threads, work may run in any order. A stream keeps its order because it posts one
@@ -30,11 +32,11 @@ class Workers {
   // First runs all queued work. Only that work may still call Post or Run then.
   virtual ~Workers() = default;
 
-  virtual void Post(std::function<void()> work) = 0;
+  virtual void Post(Work work) = 0;
 
   // Runs `work`, which handles `entries` entries of a response: on the calling thread if they are
   // few, because a thread switch would take longer than the work, and on a worker otherwise.
-  void Run(size_t entries, std::function<void()> work) {
+  void Run(size_t entries, Work work) {
     if (entries > kInlineEntriesMax) {
       Post(std::move(work));
     } else {
@@ -58,7 +60,7 @@ class Scheduler {
   virtual std::unique_ptr<Workers> StartWorkers(size_t threads) = 0;
 };
 
-// Makes a value that is expensive to copy usable in a std::function, which must be copyable.
+// For a value that several callbacks own, or one that must be copyable.
 template <typename Value>
 std::shared_ptr<Value> Share(Value value) {
   return std::make_shared<Value>(std::move(value));

@@ -2,7 +2,7 @@
 
 namespace quorum::frontend {
 
-void FairWorkers::Post(TopicId topic, Load load, std::function<void()> work) {
+void FairWorkers::Post(TopicId topic, Load load, Work work) {
   {
     MutexLock lock(&mutex_);
     queues_[{topic, load}].push_back(std::move(work));
@@ -13,7 +13,7 @@ void FairWorkers::Post(TopicId topic, Load load, std::function<void()> work) {
 }
 
 void FairWorkers::RunNext() {
-  std::function<void()> work;
+  Work work;
   {
     MutexLock lock(&mutex_);
     auto next = queues_.upper_bound(served_last_);

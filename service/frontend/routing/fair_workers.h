@@ -8,7 +8,6 @@
 
 #include <cstddef>
 #include <deque>
-#include <functional>
 #include <map>
 #include <memory>
 #include <utility>
@@ -28,7 +27,7 @@ class FairWorkers {
   FairWorkers(Scheduler& scheduler, size_t threads)
       : threads_(threads), pool_(scheduler.StartWorkers(threads)) {}
 
-  void Post(TopicId topic, Load load, std::function<void()> work);
+  void Post(TopicId topic, Load load, Work work);
   // For short work.
   Workers& direct() { return workers_; }
 
@@ -40,7 +39,7 @@ class FairWorkers {
   const size_t threads_;
   Mutex mutex_;
   // Bounded by the calls that are open. No queue is empty.
-  std::map<Queue, std::deque<std::function<void()>>> queues_ ABSL_GUARDED_BY(mutex_);
+  std::map<Queue, std::deque<Work>> queues_ ABSL_GUARDED_BY(mutex_);
   Queue served_last_ ABSL_GUARDED_BY(mutex_);
   // The tasks that the workers have.
   size_t posted_ ABSL_GUARDED_BY(mutex_) = 0;

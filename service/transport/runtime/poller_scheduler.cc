@@ -20,7 +20,7 @@ class WorkerThreads final : public Workers {
     for (size_t i = 0; i < threads; ++i) {
       threads_.emplace_back([this] {
         pthread_setname_np(pthread_self(), "call-worker");
-        while (const std::function<void()> work = Take()) work();
+        while (Work work = Take()) work();
       });
     }
   }
@@ -34,7 +34,7 @@ class WorkerThreads final : public Workers {
     for (std::thread& thread : threads_) thread.join();
   }
 
-  void Post(std::function<void()> work) override {
+  void Post(Work work) override {
     MutexLock lock(&mutex_);
     queue_.push_back(std::move(work));
     changed_.NotifyOne();
@@ -42,13 +42,13 @@ class WorkerThreads final : public Workers {
 
  private:
   // Returns an empty function if the destructor runs and nothing is queued.
-  std::function<void()> Take() {
+  Work Take() {
     MutexLock lock(&mutex_);
     while (queue_.empty()) {
       if (stopping_) return nullptr;
       changed_.Wait(&mutex_);
     }
-    std::function<void()> work = std::move(queue_.front());
+    Work work = std::move(queue_.front());
     queue_.pop_front();
     return work;
   }
@@ -56,7 +56,7 @@ class WorkerThreads final : public Workers {
   Mutex mutex_;
   CondVar changed_;
   // Bounded by the calls that are open.
-  std::deque<std::function<void()>> queue_ ABSL_GUARDED_BY(mutex_);
+  std::deque<Work> queue_ ABSL_GUARDED_BY(mutex_);
   bool stopping_ ABSL_GUARDED_BY(mutex_) = false;
   std::vector<std::thread> threads_;
 };

@@ -73,7 +73,9 @@ class NamedCaller final : public Caller {
 class QueuedWorkers final : public Workers {
  public:
   explicit QueuedWorkers(Scheduler& scheduler) : scheduler_(scheduler) {}
-  void Post(std::function<void()> work) override { scheduler_.RunAfter({}, std::move(work)); }
+  void Post(Work work) override {
+    scheduler_.RunAfter({}, [kept = Share(std::move(work))] { (*kept)(); });
+  }
 
  private:
   Scheduler& scheduler_;

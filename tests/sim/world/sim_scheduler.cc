@@ -9,7 +9,7 @@ class SimScheduler::Threads final : public Workers {
  public:
   Threads(SimScheduler* scheduler, Duration jitter) : scheduler_(*scheduler), jitter_(jitter) {}
 
-  void Post(std::function<void()> work) override {
+  void Post(Work work) override {
     scheduler_.Add(scheduler_.prng_.Between(Duration::zero(), jitter_), {std::move(work), true});
   }
 

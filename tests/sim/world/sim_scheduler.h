@@ -19,8 +19,7 @@
 
 namespace quorum::sim {
 
-class SimScheduler final : public Scheduler,
-                           public std::enable_shared_from_this<SimScheduler> {
+class SimScheduler final : public Scheduler, public std::enable_shared_from_this<SimScheduler> {
  public:
   // Work for several threads waits up to `jitter`, so that it overtakes other work.
   SimScheduler(EventQueue* queue, const SimClock* clock, const WorldTime* paused_until,
@@ -44,7 +43,7 @@ class SimScheduler final : public Scheduler,
  private:
   class Threads;
   struct Task {
-    std::function<void()> run;
+    Work run;
     // It is the work of a worker, and not a timer.
     bool is_work = false;
   };

@@ -61,8 +61,7 @@ void KeyTable::Apply(const RecordView& record, const Clock& clock) {
 
 void KeyTable::Reset() {
   if (!rows_.empty()) {
-    workers_.Post(
-        [rows = Share(std::exchange(rows_, {})), tenants = Share(std::exchange(tenants_, {}))] {});
+    workers_.Post([rows = std::exchange(rows_, {}), tenants = std::exchange(tenants_, {})] {});
   }
   bytes_ = 0;
   leases_.Reset();

@@ -275,8 +275,8 @@ void WatchFeed::Wake(Wakes wakes) {
 
 void WatchFeed::WakeLater(Wakes wakes) {
   parts_.fair_workers.Post(maker_.partition.topic, FairWorkers::Load::kStreams,
-                           [self = shared_from_this(), rest = Share(std::move(wakes))] {
-                             self->Wake(std::move(*rest));
+                           [self = shared_from_this(), rest = std::move(wakes)]() mutable {
+                             self->Wake(std::move(rest));
                            });
 }
 

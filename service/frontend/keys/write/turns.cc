@@ -265,8 +265,8 @@ void Turns::Compare(PartitionId partition, const std::optional<std::string>& key
 void Turns::Deliver(TurnAnswers answers) {
   const size_t count = answers.size();
   if (count == 0) return;
-  parts_.workers.Run(count, [all = Share(std::move(answers))] {
-    for (const TurnAnswer& answer : *all) answer.waiter.done(answer.status, answer.called);
+  parts_.workers.Run(count, [all = std::move(answers)] {
+    for (const TurnAnswer& answer : all) answer.waiter.done(answer.status, answer.called);
   });
 }
 
