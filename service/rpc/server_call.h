@@ -75,7 +75,7 @@ class ServerCall {
   virtual bool IsInterrupted() const { return false; }
   // The server has begun to shut down.
   virtual bool IsStopping() const = 0;
-  // The server, for a stream that carries further calls. Null if it is no gRPC server.
+  // The server, for a call that carries further calls (carried_call.h).
   virtual CallHost* host() const { return nullptr; }
 
   // `key` must be a constant.

@@ -37,9 +37,7 @@ SimOptions CalmOptions() {
 // The client's end of a stream.
 template <typename Response>
 struct Stream {
-  void Send(const google::protobuf::Message& request) {
-    call->Write(Serialized(request));
-  }
+  void Send(const google::protobuf::Message& request) { call->Write(Serialized(request)); }
   std::string Reason() const {
     const auto info = ErrorInfoOf(RpcStatusOf(end.value()));
     return info.has_value() ? info->reason() : end->error_message();
@@ -82,8 +80,7 @@ class LeadServiceTest : public testing::Test {
   template <typename Request, typename Response>
   Stream<Response>& Open(const SimNode& node, std::list<Stream<Response>>* streams) {
     Stream<Response>& stream = streams->emplace_back();
-    stream.call =
-        cluster_.world().calls.Dial(node.id())->NewStream(PathOf<Request>(), "");
+    stream.call = cluster_.world().calls.Dial(node.id())->NewStream(PathOf<Request>(), "");
     const auto on_message = [&stream](grpc::ByteBuffer bytes) {
       Response& message = stream.got.emplace_back();
       EXPECT_TRUE(grpc::SerializationTraits<Response>::Deserialize(&bytes, &message).ok());
@@ -283,10 +280,9 @@ TEST_F(LeadGrowthTest, ALaggingNodeServesAnAddedPartitionOnceItHasCaughtUp) {
     request.set_topic("jobs");
     request.set_partition(3);
     CallUnary<decltype(response)>(*cluster_.world().calls.Dial(home_->id()), "", request,
-                                             seconds(20),
-                                             [&codes](const grpc::Status& status, const auto&) {
-                                               codes.push_back(status.error_code());
-                                             });
+                                  seconds(20), [&codes](const grpc::Status& status, const auto&) {
+                                    codes.push_back(status.error_code());
+                                  });
   };
   v1::ReadRequest read;
   read.set_earliest(true);

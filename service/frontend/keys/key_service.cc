@@ -40,6 +40,10 @@ KeyService::KeyService(const std::shared_ptr<KeyTables>& tables)
   AddWrite<v1::PutRequest, v1::PutResponse>("Put");
   AddWrite<v1::DeleteRequest, v1::DeleteResponse>("Delete");
   AddWrite<v1::TxnRequest, v1::TxnResponse>("Txn");
+  AddRequestStream<v1::BatchRequest>("Batch",
+                                     [this](ServerCall& call, const RequestReader& reader) {
+                                       ServeBatch(batches_, call, reader);
+                                     });
   AddCall<v1::ListRequest, v1::ListResponse>(
       "List", [this](const auto& call) { ServeList(*tables_, call); });
   AddStream<v1::WatchRequest>("Watch", [this](const auto& request, const CallOptions& options) {

@@ -7,6 +7,7 @@
 #include <memory>
 #include <vector>
 
+#include "service/frontend/keys/batch.h"
 #include "service/frontend/keys/table/tenants.h"
 #include "service/frontend/routing/client_parts.h"
 #include "service/frontend/routing/client_service.h"
@@ -39,6 +40,7 @@ class KeyService : public ClientService {
   const std::shared_ptr<KeyTables> tables_;
   const std::shared_ptr<TxnParts> writes_;
   const std::shared_ptr<Watchers> watchers_;
+  BatchParts batches_{parts_};
 };
 
 }  // namespace quorum::frontend

@@ -74,6 +74,16 @@ constexpr Rights kCommit =
             "txn.conditions.if_binary_value txn.conditions.if_absent")
         .Exempting("txn.topic_id")
         .SentBy("txn.forwarded_by");
+// Each operation is checked and metered by the row of its own method.
+constexpr Rights kBatch = Needs(Right::kAnyGrant)
+                              .Exempting(
+                                  "operations.get.topic operations.get.topic_id "
+                                  "operations.put.topic operations.put.topic_id "
+                                  "operations.delete.topic operations.delete.topic_id "
+                                  "operations.txn.topic operations.txn.topic_id "
+                                  "operations.commit.txn.topic operations.commit.txn.topic_id")
+                              .Unmetered()
+                              .CheckedOnlyAtStart();
 // A waiter can delay others, so it needs `write` and `read`, as an acquire does. It counts as a
 // read, because waiters must not use up the quota of the holder's renewals.
 constexpr Rights kAwaitTurn = kKeyReading.RaisedBy("topic", Right::kWrite).ReadingBy("topic");
@@ -127,6 +137,7 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.KeyService/Put", kKeyWriting, kPlain, Repeat::kNever},
     {"/quorum.v1.KeyService/Delete", kKeyWriting, kPlain, Repeat::kNever},
     {"/quorum.v1.KeyService/Txn", kTxn, kPlain, Repeat::kNever},
+    {"/quorum.v1.KeyService/Batch", kBatch, kPlain, Repeat::kNever},
     {"/quorum.v1.KeyService/List", kListing, kPlain, Repeat::kAlways},
     {"/quorum.v1.KeyService/Watch", kReading.ForKeys("keys"), kPlain, Repeat::kAlways},
 

@@ -44,7 +44,6 @@
 namespace quorum::server {
 namespace {
 
-
 FatalError Missing(const char* flag) {
   return ConfigError(kBadFlag, absl::StrCat(flag, " is required."));
 }

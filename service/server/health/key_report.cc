@@ -62,8 +62,8 @@ std::vector<KeyTotals> KeyTotalsByTopic(const KeyStats& keys, size_t topics_max)
   return rows;
 }
 
-void ReportTopicKeys(const TopicKeyStats& topic, const ReplicaKey& self,
-                     const LeaderHints& hints, v1::TopicKeyUsage* usage) {
+void ReportTopicKeys(const TopicKeyStats& topic, const ReplicaKey& self, const LeaderHints& hints,
+                     v1::TopicKeyUsage* usage) {
   usage->set_topic(topic.name);
   usage->set_topic_id(topic.id.value());
   usage->set_node_id(self.id.value());

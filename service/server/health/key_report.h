@@ -34,7 +34,7 @@ struct KeyTotals {
 // One row for each of the first `topics_max` ranked topics, and a last one for all others.
 std::vector<KeyTotals> KeyTotalsByTopic(const KeyStats& keys, size_t topics_max);
 
-void ReportTopicKeys(const TopicKeyStats& topic, const ReplicaKey& self,
-                     const LeaderHints& hints, v1::TopicKeyUsage* usage);
+void ReportTopicKeys(const TopicKeyStats& topic, const ReplicaKey& self, const LeaderHints& hints,
+                     v1::TopicKeyUsage* usage);
 
 }  // namespace quorum::server

@@ -171,7 +171,7 @@ void AddLatencies(const NodeStats& stats, Page* page) {
   for (const auto& [peer, counts] : stats.meters.fetches) page->Row(counts, {{"peer", peer}});
   page->Durations("quorum_call_duration_seconds",
                   "Calls and streams that have ended, by method and gRPC code.");
-  for (const transport::MethodReading& row : stats.calls) {
+  for (const MethodReading& row : stats.calls) {
     for (const auto& [code, counts] : row.by_code) {
       page->Row(counts, {{"method", row.method}, {"code", code}});
     }
@@ -233,7 +233,7 @@ void AddTraffic(const NodeStats& stats, Page* page) {
               "Calls and streams that are open, by method. "
               "Forwarded calls count on both nodes, and a TailMany is one call.");
   uint64_t tails = stats.many_tails;
-  for (const transport::MethodReading& row : stats.calls) {
+  for (const MethodReading& row : stats.calls) {
     page->Row(row.open, {{"method", row.method}});
     if (row.method == "quorum.v1.LogService/Tail") tails += row.open;
   }

@@ -18,6 +18,7 @@
 #include "base/throttle_cause.h"
 #include "base/time.h"
 #include "base/tls/certificate.h"
+#include "service/rpc/call_meter.h"
 #include "service/rpc/key_stats.h"
 #include "service/rpc/lead_stats.h"
 #include "service/server/health/history_report.h"
@@ -27,7 +28,6 @@
 #include "service/shard/api/disk_room.h"
 #include "service/transport/peers/margin_answers.h"
 #include "service/transport/peers/voter_margin.h"
-#include "service/transport/runtime/call_meter.h"
 #include "storage/directory/data_directory.h"
 #include "storage/directory/log_writer_thread.h"
 
@@ -56,7 +56,7 @@ struct NodeStats {
   // See RecentSyncs.
   Histogram::Counts recent_syncs;
   MeterReadings meters;
-  std::vector<transport::MethodReading> calls;
+  std::vector<MethodReading> calls;
   // The open tails of all TailMany streams.
   uint64_t many_tails = 0;
   LeadStats lead;

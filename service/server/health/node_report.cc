@@ -67,7 +67,7 @@ void ReportWork(const NodeStats& stats, NodeAnswer* report) {
     }
   }
   uint64_t tails = stats.many_tails;
-  for (const transport::MethodReading& row : stats.calls) {
+  for (const MethodReading& row : stats.calls) {
     if (row.method == "quorum.v1.LogService/Tail") tails += row.open;
   }
   report->mutable_key_tables()->set_size_bytes(stats.keys.table_bytes);

@@ -57,7 +57,6 @@ inline constexpr std::array<std::pair<const char*, const char*>, 4> kHistoryLoss
     {"dispute", "the replicas' results of the last compaction differ"},
 }};
 
-
 using Counter = std::atomic<uint64_t>;
 
 inline void Add(Counter* counter, uint64_t count) {

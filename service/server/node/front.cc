@@ -46,8 +46,8 @@ constexpr Duration kGiveUpTime = std::chrono::milliseconds(250);
 constexpr Duration kGracePoll = std::chrono::milliseconds(20);
 
 // Fetches are left out, because they wait for records that this node no longer gets.
-bool HasOpenUnaryCall(const std::vector<transport::MethodReading>& calls) {
-  return std::any_of(calls.begin(), calls.end(), [](const transport::MethodReading& row) {
+bool HasOpenUnaryCall(const std::vector<MethodReading>& calls) {
+  return std::any_of(calls.begin(), calls.end(), [](const MethodReading& row) {
     if (row.open == 0 || absl::StartsWith(row.method, "quorum.v1.ObserverService/")) return false;
     const auto* method = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(
         absl::StrReplaceAll(row.method, {{"/", "."}}));
@@ -56,14 +56,12 @@ bool HasOpenUnaryCall(const std::vector<transport::MethodReading>& calls) {
 }
 
 Receiver ReceiverOf(const Front::Parts& parts) {
-  return Receiver{parts.node.cluster_id, parts.node.key(), parts.node.lanes,
-                             &parts.founding};
+  return Receiver{parts.node.cluster_id, parts.node.key(), parts.node.lanes, &parts.founding};
 }
 
 std::unique_ptr<ConnectionAges> AgesOf(const Front::Parts& parts) {
   if (parts.security == nullptr) return nullptr;
-  return std::make_unique<ConnectionAges>(parts.clock,
-                                                     parts.security->config().connection_age);
+  return std::make_unique<ConnectionAges>(parts.clock, parts.security->config().connection_age);
 }
 
 StopNotice::Stage StageOf(v1::SetStopNoticeRequest::Stage stage) {
@@ -249,12 +247,12 @@ std::optional<FatalError> Front::Start(const ServeConfig& config) {
   if (security_ != nullptr) {
     transport::GrpcServerOptions peer = options;
     peer.address = security_->config().peer_listen_address;
-    peer.secured.emplace(transport::SecuredPort{Port::kPeer, security_->config(),
-                                                security_->peer_port()});
+    peer.secured.emplace(
+        transport::SecuredPort{Port::kPeer, security_->config(), security_->peer_port()});
     ASSIGN_OR_RETURN(peer_server_, Listen(peer));
     options.ages = ages_.get();
-    options.secured.emplace(transport::SecuredPort{Port::kClient, security_->config(),
-                                                   security_->client_port()});
+    options.secured.emplace(
+        transport::SecuredPort{Port::kClient, security_->config(), security_->client_port()});
   }
   ASSIGN_OR_RETURN(server_, Listen(options));
   frontend::StockProducerIds(client_parts_);

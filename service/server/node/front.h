@@ -24,6 +24,7 @@
 #include "service/frontend/lead/lead_service.h"
 #include "service/frontend/log_service.h"
 #include "service/frontend/routing/client_parts.h"
+#include "service/rpc/call_meter.h"
 #include "service/rpc/connection_ages.h"
 #include "service/rpc/founding.h"
 #include "service/rpc/leader_hints.h"
@@ -44,7 +45,6 @@
 #include "service/transport/peers/node_service.h"
 #include "service/transport/peers/observer_service.h"
 #include "service/transport/peers/voter_service.h"
-#include "service/transport/runtime/call_meter.h"
 #include "service/transport/runtime/grpc_peers.h"
 #include "service/transport/runtime/peer_channels.h"
 #include "storage/api/recovery.h"
@@ -121,7 +121,7 @@ class Front {
   frontend::LeadService lead_service_;
   frontend::AdminService admin_service_;
   transport::HealthService health_service_;
-  transport::CallMeter calls_;
+  CallMeter calls_;
   transport::ReflectionV1 reflection_v1_;
   transport::ReflectionV1Alpha reflection_v1alpha_;
   // Both are null without TLS.

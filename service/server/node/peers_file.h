@@ -29,8 +29,7 @@ namespace quorum::server {
 class PeersFile {
  public:
   // `founding` and `addresses` must outlive this object.
-  PeersFile(std::string data_dir, DirectoryId directory, Founding& founding,
-            AddressBook& addresses)
+  PeersFile(std::string data_dir, DirectoryId directory, Founding& founding, AddressBook& addresses)
       : data_dir_(std::move(data_dir)),
         directory_(directory),
         founding_(founding),

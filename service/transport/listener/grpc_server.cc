@@ -45,9 +45,7 @@ void Bound(const GrpcServerOptions& options, grpc::ChannelArguments* arguments) 
 
 void AllowWaiting(const GrpcServerOptions& options, CallServer::Options* served) {
   for (const auto& [path, handler] : served->handlers) {
-    const BacklogRule rule = BacklogRuleOf(path);
-    if (rule != BacklogRule::kNeverWaits) served->may_wait.insert(path);
-    if (rule == BacklogRule::kUrgent) served->urgent.insert(path);
+    if (const auto load = BacklogLoadOf(path)) served->may_wait.emplace(path, *load);
   }
   // A waiting call takes its window, and about as much for gRPC's objects.
   served->waiting_max = options.memory_max / 4 / (2 * kStreamWindowBytes);
@@ -85,19 +83,20 @@ void LimitTimes(const SecuredPort& secured, grpc::ChannelArguments* arguments) {
 
 // Only the calls that bring the load wait. Replication, elections, probes and operators overtake
 // them. So does AwaitTurn, because the libraries stop queueing for locks after its refusal.
-BacklogRule BacklogRuleOf(absl::string_view path) {
-  if (!IsForClients(path.substr(1, path.rfind('/') - 1))) return BacklogRule::kNeverWaits;
+std::optional<CallLoad> BacklogLoadOf(absl::string_view path) {
+  if (!IsForClients(path.substr(1, path.rfind('/') - 1))) return std::nullopt;
   absl::ConsumePrefix(&path, "/quorum.v1.");
   // Other nodes ask for a ReadIndex with it, and probe a replaced leader.
-  if (path == "LogService/ListOffsets") return BacklogRule::kNeverWaits;
+  if (path == "LogService/ListOffsets") return std::nullopt;
   // The backlog reads no request, and any of these may renew a lease.
   if (path == "KeyService/Put" || path == "KeyService/Txn" || path == "CommitService/Commit") {
-    return BacklogRule::kUrgent;
+    return CallLoad::kUrgent;
   }
+  if (path == "KeyService/Batch") return CallLoad::kBatch;
   for (const char* service : {"AdminService/", "LeadService/", "TurnService/"}) {
-    if (absl::StartsWith(path, service)) return BacklogRule::kNeverWaits;
+    if (absl::StartsWith(path, service)) return std::nullopt;
   }
-  return BacklogRule::kWaits;
+  return CallLoad::kOrdinary;
 }
 
 // gRPC ends any call above its limit, also calls of other nodes. So the limit should be far above

@@ -21,6 +21,7 @@
 #include "service/rpc/security_config.h"
 #include "service/transport/listener/error_counts.h"
 #include "service/transport/listener/port_certificates.h"
+#include "service/transport/runtime/call_backlog.h"
 #include "service/transport/runtime/call_server.h"
 
 namespace quorum::transport {
@@ -59,9 +60,8 @@ struct GrpcServerOptions {
 // a process that the kernel ends above `process_max` bytes.
 size_t GrpcMemoryMax(size_t budget, size_t process_max);
 
-// How the calls of a method pass the CallBacklog of a busy poller.
-enum class BacklogRule { kNeverWaits, kWaits, kUrgent };
-BacklogRule BacklogRuleOf(absl::string_view path);
+// How the calls of a method pass the CallBacklog of a busy poller. Absent: they never wait.
+std::optional<CallLoad> BacklogLoadOf(absl::string_view path);
 
 class GrpcServer {
  public:

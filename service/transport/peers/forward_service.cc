@@ -3,23 +3,20 @@
 #include <grpcpp/support/slice.h>
 
 #include <algorithm>
-#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/base/thread_annotations.h"
-#include "base/check.h"
 #include "base/mutex.h"
 #include "base/system_clock.h"
 #include "quorum/v1/node.pb.h"
+#include "service/rpc/carried_call.h"
 #include "service/rpc/messages.h"
-#include "service/transport/runtime/call_host.h"
 #include "service/transport/runtime/forward_methods.h"
 #include "service/transport/runtime/poller.h"
 #include "service/transport/runtime/principal_header.h"
@@ -44,7 +41,7 @@ class ForwardStream final : public Reactor {
   class Call;
 
   // On any thread. `call` is released once its answer is written.
-  void Answer(Call* call, uint64_t id, grpc::ByteBuffer* response, const grpc::Status& status);
+  void Answer(Call* call, uint64_t id, const grpc::Slice& response, const grpc::Status& status);
   void Write() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Ends one of `open_`.
   void Leave() {
@@ -52,6 +49,7 @@ class ForwardStream final : public Reactor {
   }
 
   const RequestReader reader_;
+  const SystemClock clock_;
   Poller& poller_ = Poller::Near();
   grpc::ByteBuffer wire_;
   v1::ForwardRequest request_;
@@ -68,88 +66,40 @@ class ForwardStream final : public Reactor {
   std::vector<Call*> written_ ABSL_GUARDED_BY(mutex_);
 };
 
-// A unary call. Its reactor gets neither OnCancel nor OnStop, and must ask.
-class ForwardStream::Call final : public ServerCall {
+// It has its own principal, and destroys itself.
+class ForwardStream::Call final : public CarriedCall {
  public:
   Call(ForwardStream& stream, const v1::ForwardRequest::Call& call, MonoTime now)
-      : stream_(stream),
-        carrier_(stream.server_call()),
+      : CarriedCall(stream.server_call(), stream.clock_,
+                    now + std::chrono::microseconds(std::min(call.timeout_us(), kTimeoutMicrosMax)),
+                    grpc::Slice(call.request())),
+        stream_(stream),
         id_(call.id()),
-        deadline_(now + std::chrono::microseconds(std::min(call.timeout_us(), kTimeoutMicrosMax))),
-        principal_(call.principal()),
-        request_(call.request()) {}
+        principal_(call.principal()) {}
 
-  // The call destroys itself.
-  void Start(absl::string_view path) { carrier_.host()->Serve(*this, path, &timer_); }
-
-  Duration remaining() const override { return deadline_ - SystemClock().Now(); }
   std::optional<absl::string_view> Header(absl::string_view key) const override {
-    return HasOwn(key) ? principal_ : carrier_.Header(key);
+    return HasOwn(key) ? principal_ : CarriedCall::Header(key);
   }
   size_t HeaderCount(absl::string_view key) const override {
-    return HasOwn(key) ? 1 : carrier_.HeaderCount(key);
-  }
-  const CallOrigin& origin() const override { return carrier_.origin(); }
-  std::string RemoteAddress() const override { return carrier_.RemoteAddress(); }
-  bool IsCancelled() const override {
-    return carrier_.IsCancelled() || remaining() <= Duration::zero();
-  }
-  bool IsStopping() const override { return carrier_.IsStopping(); }
-  void Keep(std::shared_ptr<void> object) override { kept_.push_back(std::move(object)); }
-  void Bind(Reactor* reactor) override { reactor_ = reactor; }
-
-  void Read(grpc::ByteBuffer* into) override {
-    *into = grpc::ByteBuffer(&request_, 1);
-    Hold();
-    stream_.poller_.RunAfter(Duration::zero(), [this] {
-      reactor_->OnReadDone(true);
-      Release();
-    });
+    return HasOwn(key) ? 1 : CarriedCall::HeaderCount(key);
   }
 
-  void Finish(const grpc::Status& status) override {
-    carrier_.host()->OnStatus(status);
-    Close(nullptr, status);
+ private:
+  void Answer(grpc::Slice response, const grpc::Status& status) override {
+    stream_.Answer(this, id_, response, status);
   }
-
-  void Close(grpc::ByteBuffer* last, const grpc::Status& status) override {
-    timer_.End(status.error_code());
-    stream_.Answer(this, id_, last, status);
-  }
-
-  void Hold() override { ++open_; }
-  void Release() override {
-    if (--open_ > 0) return;
-    if (reactor_ != nullptr) reactor_->OnDone();
+  void OnIdle() override {
     ForwardStream& stream = stream_;
     delete this;
     stream.Leave();
   }
-
-  void AddTrailer(const char* /*key*/, const std::string& /*value*/) override { Unsupported(); }
-  void Write(grpc::ByteBuffer* /*message*/) override { Unsupported(); }
-  void WriteAndRead(grpc::ByteBuffer* /*message*/, grpc::ByteBuffer* /*into*/) override {
-    Unsupported();
-  }
-  void Cancel() override { Unsupported(); }
-
- private:
-  static void Unsupported() { LOG(FATAL) << "Forward carries only unary calls without trailers."; }
   bool HasOwn(absl::string_view header) const {
     return header == kPrincipalHeader && !principal_.empty();
   }
 
   ForwardStream& stream_;
-  ServerCall& carrier_;
   const uint64_t id_;
-  const MonoTime deadline_;
   const std::string principal_;
-  const grpc::Slice request_;
-  CallMeter::Timer timer_;
-  Reactor* reactor_ = nullptr;
-  std::vector<std::shared_ptr<void>> kept_;
-  // The read and the Holds. The answer is counted in advance.
-  std::atomic<int> open_{1};
 };
 
 void ForwardStream::OnReadDone(bool ok) {
@@ -164,22 +114,20 @@ void ForwardStream::OnReadDone(bool ok) {
                "a message of Forward is malformed, or has too many or too large calls"};
     return Leave();
   }
-  const MonoTime now = SystemClock().Now();
+  const MonoTime now = clock_.Now();
   for (const v1::ForwardRequest::Call& call : request_.calls()) {
     ++open_;
-    (new Call(*this, call, now))->Start(PathOfCarried(call.method()));
+    (new Call(*this, call, now))->Start(PathOfCarried(call.method()), Admission::kByBacklog);
   }
   server_call().Read(&wire_);
 }
 
-void ForwardStream::Answer(Call* call, uint64_t id, grpc::ByteBuffer* response,
+void ForwardStream::Answer(Call* call, uint64_t id, const grpc::Slice& response,
                            const grpc::Status& status) {
-  grpc::Slice bytes;
-  if (response != nullptr) bytes = Flattened(*response);
   MutexLock lock(&mutex_);
   v1::ForwardResponse::Answer& answer = *unwritten_.add_answers();
   answer.set_id(id);
-  answer.set_response(bytes.begin(), bytes.size());
+  answer.set_response(response.begin(), response.size());
   if (!status.ok()) {
     answer.set_code(status.error_code());
     answer.set_message(status.error_message());

@@ -14,12 +14,12 @@ constexpr int kWaitShare = 8;
 
 }  // namespace
 
-void CallBacklog::Add(ServerCall& call, const CallHandler& handler, bool is_urgent) {
+void CallBacklog::Add(ServerCall& call, const CallHandler& handler, CallLoad load) {
   if (waiting_.empty() && starts_left_ > 0) {
-    --starts_left_;
+    CountStart(load);
     return handler(call);
   }
-  if (is_urgent && overtaken_ < kCallsPerTurn / 2 &&
+  if (load == CallLoad::kUrgent && overtaken_ < kCallsPerTurn / 2 &&
       ++urgent_calls_[call.RemoteAddress()] <= kUrgentCallsPerTurn) {
     ++overtaken_;
     // Only a turn clears the counts, and connections come and go.
@@ -32,7 +32,7 @@ void CallBacklog::Add(ServerCall& call, const CallHandler& handler, bool is_urge
   } else if (IsSurplusOnArrival(call.remaining(), now)) {
     return Refuse(call, now);
   }
-  waiting_.push_back({&call, &handler, now});
+  waiting_.push_back({&call, &handler, load, now});
   if (waiting_.size() > calls_max_) TakeOldest(/*is_full=*/true);
 }
 
@@ -108,7 +108,7 @@ void CallBacklog::TakeOldest(bool is_full) {
     --refusals_left_;
     return Refuse(*oldest.call, now);
   }
-  if (!is_full) --starts_left_;
+  if (!is_full) CountStart(oldest.load);
   (*oldest.handler)(*oldest.call);
 }
 

@@ -41,6 +41,15 @@ namespace quorum::transport {
 // Must ensure that the call is finished. Nothing of the request has been read.
 using CallHandler = std::function<void(ServerCall&)>;
 
+enum class CallLoad {
+  kOrdinary,
+  // A few of these overtake the backlog.
+  kUrgent,
+  // It carries many operations, and takes the rest of its turn. The backlog reads no request, so it
+  // does not know how many.
+  kBatch,
+};
+
 class CallBacklog {
  public:
   static constexpr int kCallsPerTurn = 32;
@@ -55,7 +64,7 @@ class CallBacklog {
       : clock_(clock), calls_max_(calls_max), ask_for_turn_(std::move(ask_for_turn)) {}
 
   // Gives the call to `handler`, now or later, or ends it. `handler` must live until then.
-  void Add(ServerCall& call, const CallHandler& handler, bool is_urgent);
+  void Add(ServerCall& call, const CallHandler& handler, CallLoad load);
   void Turn();
   // For a server that stops, because only a handler can end its call gracefully.
   void StartAll();
@@ -64,10 +73,12 @@ class CallBacklog {
   struct Waiting {
     ServerCall* call;
     const CallHandler* handler;
+    CallLoad load;
     MonoTime since;
   };
 
   void AskForTurn();
+  void CountStart(CallLoad load) { starts_left_ = load == CallLoad::kBatch ? 0 : starts_left_ - 1; }
   // Called when a call joins an empty backlog.
   void Begin(MonoTime now);
   // These three apply guarantees 2 to 4. A call without a deadline has the longest timeout.

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <utility>
 
+#include "absl/container/flat_hash_set.h"
 #include "base/system_clock.h"
 #include "service/transport/runtime/core_call.h"
 
@@ -47,21 +48,26 @@ class CallServer::PollerCalls final : public CoreCall::Host {
     calls_.insert(call);
     const Options& options = server_.options_;
     if (options.port != Port::kShared) call->ReadOrigin(options.port, options.peer_names);
-    Serve(*call, path, &call->timer());
+    Serve(*call, path, &call->timer(), Admission::kByBacklog);
     if (stopping_) call->Stop();
   }
 
-  void Serve(ServerCall& call, absl::string_view path, CallMeter::Timer* timer) override {
+  void Serve(ServerCall& call, absl::string_view path, CallMeter::Timer* timer,
+             Admission admission) override {
     const Options& options = server_.options_;
     timer->Begin(options.meter, path);
     const auto handler = options.handlers.find(path);
     if (handler == options.handlers.end()) {
       return call.Finish(grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""));
     }
-    if (options.may_wait.contains(path) && !stopping_) {
-      return backlog_.Add(call, handler->second, options.urgent.contains(path));
-    }
-    handler->second(call);
+    if (admission == Admission::kAtOnce || stopping_) return handler->second(call);
+    const auto load = options.may_wait.find(path);
+    if (load == options.may_wait.end()) return handler->second(call);
+    backlog_.Add(call, handler->second, load->second);
+  }
+
+  void Post(std::function<void()> run) override {
+    poller_.RunAfter(Duration::zero(), std::move(run));
   }
 
   void OnStatus(const grpc::Status& status) override {

@@ -18,14 +18,13 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/container/flat_hash_map.h"
-#include "absl/container/flat_hash_set.h"
 #include "base/grpc_version/socket_intake.h"
 #include "base/mutex.h"
 #include "base/time.h"
 #include "base/tls/peer_names.h"
+#include "service/rpc/call_meter.h"
 #include "service/rpc/server_call.h"
 #include "service/transport/runtime/call_backlog.h"
-#include "service/transport/runtime/call_meter.h"
 #include "service/transport/runtime/poller.h"
 
 namespace quorum::transport {
@@ -45,10 +44,8 @@ class CallServer {
     // By "/package.Service/Method". Other methods are answered with UNIMPLEMENTED.
     absl::flat_hash_map<std::string, CallHandler> handlers;
     // The methods whose calls may wait in a backlog, and the size of all backlogs together.
-    absl::flat_hash_set<std::string> may_wait;
+    absl::flat_hash_map<std::string, CallLoad> may_wait;
     size_t waiting_max = 0;
-    // Those of `may_wait` of which a few calls overtake the backlog.
-    absl::flat_hash_set<std::string> urgent;
     // Gets the status of each ServerCall::Finish, on any thread. May be empty.
     std::function<void(const grpc::Status&)> on_status;
     // May be null.

@@ -18,9 +18,9 @@
 #include <vector>
 
 #include "base/tls/peer_names.h"
+#include "service/rpc/call_host.h"
+#include "service/rpc/call_meter.h"
 #include "service/rpc/server_call.h"
-#include "service/transport/runtime/call_host.h"
-#include "service/transport/runtime/call_meter.h"
 #include "service/transport/runtime/poller.h"
 
 namespace quorum::transport {

@@ -104,6 +104,7 @@ def write_calls(channel):
     commits = commit_pb2_grpc.CommitServiceStub(channel)
     return {
         "Commit": lambda: commits.Commit(commit_pb2.CommitRequest()),
+        "Key.Batch": lambda: list(keys.Batch(key_pb2.BatchRequest())),
         "Key.Put": lambda: keys.Put(key_pb2.PutRequest()),
         "Key.Delete": lambda: keys.Delete(key_pb2.DeleteRequest()),
         "Key.Txn": lambda: keys.Txn(key_pb2.TxnRequest()),

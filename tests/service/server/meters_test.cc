@@ -11,9 +11,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/meters/histogram.h"
+#include "service/rpc/call_meter.h"
 #include "service/server/health/metrics.h"
 #include "service/server/health/node_meters.h"
-#include "service/transport/runtime/call_meter.h"
 #include "tests/service/server/fake_clock.h"
 
 namespace quorum::server {
@@ -99,9 +99,9 @@ TEST_F(NodeMetersTest, ThePageAddsUpShardsAndBuckets) {
 
 TEST(CallMeterTest, ACallIsOpenUntilItEndsAndStrangeOnesMakeNoRows) {
   FakeClock clock;
-  transport::CallMeter meter(clock, {"/a.B/C"});
-  transport::CallMeter::Timer known;
-  transport::CallMeter::Timer strange;
+  CallMeter meter(clock, {"/a.B/C"});
+  CallMeter::Timer known;
+  CallMeter::Timer strange;
   known.Begin(&meter, "/a.B/C");
   strange.Begin(&meter, "/\xff");
   clock.Advance(std::chrono::seconds(2));

@@ -77,8 +77,7 @@ void AppendClient::Send(NodeId node, const Append& append, Done done) {
   const std::string topic = known == world_.catalog.topics().end() ? "lost" : known->second.name;
   const std::shared_ptr<SimChannel> channel = world_.calls.Dial(node);
   // The client outwaits the node, unless that is paused.
-  const Duration timeout =
-      append.timeout + 2 * kHopSlack + world_.options.raft.election_timeout;
+  const Duration timeout = append.timeout + 2 * kHopSlack + world_.options.raft.election_timeout;
   if (prng_.Chance(400'000)) {
     v1::AppendRequest request;
     request.set_topic(topic);

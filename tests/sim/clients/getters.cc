@@ -45,16 +45,15 @@ void Getters::Send(NodeId node, PartitionId partition, const v1::GetRequest& req
   ++pending_;
   const Offset acknowledged =
       request.stale_ok() ? Offset(0) : world_.clients.AcknowledgedEnd(partition);
-  const Duration timeout = 2 * kHopSlack +
-                           prng_.Between(Duration(1), 4 * world_.options.raft.election_timeout);
-  CallUnary<v1::GetResponse>(
-      *world_.calls.Dial(node), "", request, timeout,
-      [this, partition, request, acknowledged, recoveries = recoveries_](
-          const grpc::Status& status, const v1::GetResponse& response) {
-        --pending_;
-        if (status.ok() && recoveries == recoveries_)
-          Check(partition, request, acknowledged, response);
-      });
+  const Duration timeout =
+      2 * kHopSlack + prng_.Between(Duration(1), 4 * world_.options.raft.election_timeout);
+  CallUnary<v1::GetResponse>(*world_.calls.Dial(node), "", request, timeout,
+                             [this, partition, request, acknowledged, recoveries = recoveries_](
+                                 const grpc::Status& status, const v1::GetResponse& response) {
+                               --pending_;
+                               if (status.ok() && recoveries == recoveries_)
+                                 Check(partition, request, acknowledged, response);
+                             });
 }
 
 void Getters::Check(PartitionId partition, const v1::GetRequest& request, Offset acknowledged,

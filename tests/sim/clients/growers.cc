@@ -87,7 +87,7 @@ void Growers::Probe(const controller::Topic& topic) {
   if (node.forgetful()) return;
   ++probes_;
   CallUnary<v1::ListOffsetsResponse>(*world_.calls.Dial(node.id()), "", request,
-                                                4 * world_.options.raft.election_timeout, check);
+                                     4 * world_.options.raft.election_timeout, check);
 }
 
 bool DeniesPartition(const google::rpc::Status& error) {

@@ -49,8 +49,8 @@ void KeyOwners::Call(const Request& request, Done done) {
   ++calls_;
   const NodeId node(static_cast<int32_t>(1 + prng_.Below(nodes_)));
   world_.tracer.Note(node, TextOf(request));
-  const Duration timeout = 2 * kHopSlack +
-                           prng_.Between(Duration(1), 8 * world_.options.raft.election_timeout);
+  const Duration timeout =
+      2 * kHopSlack + prng_.Between(Duration(1), 8 * world_.options.raft.election_timeout);
   CallUnary<Response>(
       *world_.calls.Dial(node), "", request, timeout,
       [this, node, done](const grpc::Status& status, const Response& response) {

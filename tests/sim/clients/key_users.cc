@@ -10,6 +10,7 @@
 #include "service/rpc/call_deadline.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/peer_calls.h"
+#include "tests/sim/clients/batching_channel.h"
 #include "tests/sim/oracles/oracle_clients.h"
 
 namespace quorum::sim {
@@ -106,8 +107,17 @@ std::string KeyUsers::DrawKey(const controller::Topic& topic, std::optional<uint
 
 KeyUsers::Destination KeyUsers::DrawDestination() {
   return {NodeId(static_cast<int32_t>(1 + prng_.Below(nodes_))),
-          2 * kHopSlack +
-              prng_.Between(Duration(1), 8 * world_.options.raft.election_timeout)};
+          2 * kHopSlack + prng_.Between(Duration(1), 8 * world_.options.raft.election_timeout)};
+}
+
+std::shared_ptr<PeerChannel> KeyUsers::ChannelTo(NodeId node) {
+  if (world_.options.seed < kFirstBatchSeed) return world_.calls.Dial(node);
+  std::shared_ptr<PeerChannel>& channel = batching_[node];
+  if (channel == nullptr) {
+    const Duration linger = prng_.Between(Duration::zero(), world_.options.keys.think_max);
+    channel = std::make_shared<BatchingChannel>(&world_, node, linger);
+  }
+  return channel;
 }
 
 template <typename Response, typename Request, typename Done>
@@ -116,7 +126,7 @@ void KeyUsers::Call(const Destination& to, const Request& request, Done done) {
   const NodeId node = to.node;
   world_.tracer.Note(node, TextOf(request));
   CallUnary<Response>(
-      *world_.calls.Dial(node), "", request, to.timeout,
+      *ChannelTo(node), "", request, to.timeout,
       [this, node, done, recoveries = recoveries_](const grpc::Status& status,
                                                    const Response& response) {
         --calls_;
@@ -238,8 +248,7 @@ void KeyUsers::HistoryNext(const std::shared_ptr<Past>& past) {
         }
         // A recovery may have lost the adoption of an image.
         bool is_explained =
-            recoveries_ > 0 || !HasReason(RpcStatusOf(status),
-                                                     v1::ERROR_REASON_HISTORY_COMPACTED);
+            recoveries_ > 0 || !HasReason(RpcStatusOf(status), v1::ERROR_REASON_HISTORY_COMPACTED);
         for (uint32_t index = 0; index < past->from.size(); ++index) {
           const PartitionId partition{TopicId(past->request.topic_id()), index};
           if (status.ok())
@@ -320,8 +329,8 @@ void KeyUsers::OnAttempt(const std::shared_ptr<Stamped>& write, const grpc::Stat
   const google::rpc::Status error = RpcStatusOf(status);
   const bool lacks_commit = status.error_code() == grpc::StatusCode::UNIMPLEMENTED;
   write->in_doubt |= !status.ok() && !lacks_commit && !IsRefused(error);
-  const bool is_certain = !write->in_doubt || status.ok() ||
-                          HasReason(error, v1::ERROR_REASON_CONDITION_FAILED);
+  const bool is_certain =
+      !write->in_doubt || status.ok() || HasReason(error, v1::ERROR_REASON_CONDITION_FAILED);
   if (!is_certain && !abandons_ && write->attempts < kCommitAttemptsMax &&
       !MetadataText(error, "final").has_value()) {
     return Attempt(write);

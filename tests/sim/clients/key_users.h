@@ -19,6 +19,7 @@
 #include "quorum/v1/commit.pb.h"
 #include "quorum/v1/key.pb.h"
 #include "service/controller/catalog/catalog.h"
+#include "service/rpc/peer_calls.h"
 #include "tests/sim/clients/key_owners.h"
 #include "tests/sim/clients/key_watcher.h"
 #include "tests/sim/clients/lockers.h"
@@ -105,6 +106,7 @@ class KeyUsers {
     Call<Response>(DrawDestination(), request, done);
   }
   Destination DrawDestination();
+  std::shared_ptr<PeerChannel> ChannelTo(NodeId node);
 
   World& world_;
   const size_t nodes_;
@@ -113,6 +115,7 @@ class KeyUsers {
   Lockers lockers_;
   KeyOwners owners_;
   std::vector<std::unique_ptr<KeyWatcher>> watchers_;
+  std::map<NodeId, std::shared_ptr<PeerChannel>> batching_;
   std::vector<ProducerStamp> free_stamps_;
   int64_t stamp_ids_ = 0;
   uint64_t values_ = 0;

@@ -11,8 +11,7 @@ lead::StreamId LeadLink::Open(NodeId node, v1::LeadRequest join) {
   join.mutable_join()->set_address(absl::StrCat(id));
   world_.tracer.Note(
       node, absl::StrCat(join.join().member(), "/", join.join().instance(), " opens stream ", id));
-  const auto stream = open_[id] =
-      world_.calls.Dial(node)->NewStream(PathOf<v1::LeadRequest>(), "");
+  const auto stream = open_[id] = world_.calls.Dial(node)->NewStream(PathOf<v1::LeadRequest>(), "");
   PeerStream::Hooks hooks;
   hooks.on_message = [this, id, stream](const grpc::ByteBuffer& bytes) {
     Pass(down_, [this, id, stream, bytes] {
@@ -41,8 +40,7 @@ void LeadLink::OnMessage(lead::StreamId id, grpc::ByteBuffer bytes) {
 }
 
 void LeadLink::Send(lead::StreamId id, const v1::LeadRequest& request) {
-  Pass(up_,
-       [stream = open_.at(id), bytes = Serialized(request)] { stream->Write(bytes); });
+  Pass(up_, [stream = open_.at(id), bytes = Serialized(request)] { stream->Write(bytes); });
 }
 
 void LeadLink::Close(lead::StreamId id, bool noticed) {

@@ -121,8 +121,7 @@ void Lockers::OnRefused(Locker* locker, v1::Turn turn, const grpc::Status& statu
     locker->is_served = healed_;
     return Begin(locker);
   }
-  const bool is_taken =
-      HasReason(RpcStatusOf(status), v1::ERROR_REASON_CONDITION_FAILED);
+  const bool is_taken = HasReason(RpcStatusOf(status), v1::ERROR_REASON_CONDITION_FAILED);
   if (is_taken && turn != v1::TURN_UNSPECIFIED) return Await(locker);
   Later(2 * election_, [this, locker, turn] { Acquire(locker, turn); });
 }
@@ -151,8 +150,7 @@ void Lockers::Await(Locker* locker) {
   request.set_topic_id(topic->id.value());
   request.set_key(kLockKey);
   const Duration lie = std::chrono::hours(locker->kind == Kind::kLies ? 1'000'000 : 0);
-  EncodeDuration(world_.queue.now() - locker->waits_since + lie,
-                            request.mutable_waited());
+  EncodeDuration(world_.queue.now() - locker->waits_since + lie, request.mutable_waited());
   Call<v1::AwaitTurnResponse>(
       request, [this, locker](const grpc::Status& status, const v1::AwaitTurnResponse& response) {
         if (status.ok()) return response.called() ? OnCalled(locker) : Await(locker);

@@ -44,8 +44,8 @@ void Tailers::Reconnect(Client& client, Duration pause) {
 
 void Tailers::Connect(Client& client) {
   client.node = NodeId(static_cast<int32_t>(1 + prng_.Below(nodes_)));
-  const std::string& path = client.readers.size() == 1 ? PathOf<v1::TailRequest>()
-                                                       : PathOf<v1::TailManyRequest>();
+  const std::string& path =
+      client.readers.size() == 1 ? PathOf<v1::TailRequest>() : PathOf<v1::TailManyRequest>();
   client.stream = world_.calls.Dial(client.node)->NewStream(path, "");
   const uint64_t life = client.life;
   CHECK(client.stream->Start({[this, &client, life](grpc::ByteBuffer bytes) {
@@ -79,8 +79,7 @@ bool Tailers::Open(Client& client, Reader& reader) {
   request.set_linearizable(prng_.Chance(100'000));
   world_.tracer.Note(client.node, absl::StrCat("tail ", reader.id, " opens ",
                                                ToText(reader.partition), " at ", request.offset()));
-  client.stream->Write(client.readers.size() == 1 ? Serialized(request)
-                                                  : Serialized(change));
+  client.stream->Write(client.readers.size() == 1 ? Serialized(request) : Serialized(change));
   return true;
 }
 

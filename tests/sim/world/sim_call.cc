@@ -4,14 +4,16 @@
 #include <utility>
 
 #include "base/check.h"
+#include "service/rpc/call_host.h"
 #include "tests/sim/world/sim_calls.h"
 
 namespace quorum::sim {
 
 // Keeps the rules of ServerCall, and checks that the handler does.
-class SimCall::Server final : public ServerCall {
+class SimCall::Server final : public ServerCall, private CallHost {
  public:
-  Server(SimCall* call, SimScheduler* scheduler) : call_(*call), scheduler_(*scheduler) {}
+  Server(SimCall* call, CallListener* listener)
+      : call_(*call), listener_(*listener), scheduler_(listener->scheduler()) {}
 
   Duration remaining() const override {
     return call_.deadline_.has_value() ? *call_.deadline_ - call_.calls_.queue_.now()
@@ -25,6 +27,7 @@ class SimCall::Server final : public ServerCall {
   std::string RemoteAddress() const override { return "simulated:0"; }
   bool IsCancelled() const override { return cancelled_; }
   bool IsStopping() const override { return stopping_; }
+  CallHost* host() const override { return const_cast<Server*>(this); }
   void AddTrailer(const char* key, const std::string& value) override {
     call_.trailers_[key] = value;
   }
@@ -83,6 +86,13 @@ class SimCall::Server final : public ServerCall {
   }
 
  private:
+  void Serve(ServerCall& call, absl::string_view path, CallMeter::Timer* /*timer*/,
+             Admission /*admission*/) override {
+    listener_.Serve(std::string(path), call, call_.channel_->from() == kOutside);
+  }
+  void Post(std::function<void()> run) override { scheduler_.RunAfter({}, std::move(run)); }
+  void OnStatus(const grpc::Status& /*status*/) override {}
+
   void Send(grpc::ByteBuffer* message) {
     CHECK(message->Valid() && !ending_) << call_.path_;
     call_.Send(call_.down_, Kind::kMessage, *message);
@@ -116,6 +126,7 @@ class SimCall::Server final : public ServerCall {
   }
 
   SimCall& call_;
+  CallListener& listener_;
   SimScheduler& scheduler_;
   const CallOrigin origin_{};
   Reactor* reactor_ = nullptr;
@@ -296,7 +307,7 @@ void SimCall::ArriveAtCaller(const Frame& frame) {
 void SimCall::Open() {
   if (listener_ == 0 || listener_ != calls_.ListenerOf(channel_->to())) return Break();
   CallListener& listener = calls_.processes_.at(channel_->to()).listener();
-  server_ = std::make_unique<Server>(this, &listener.scheduler());
+  server_ = std::make_unique<Server>(this, &listener);
   calls_.served_.emplace(id_, shared_from_this());
   listener.scheduler().RunAfter(Duration::zero(), [self = shared_from_this(), &listener] {
     listener.Serve(self->path_, *self->server_, self->channel_->from() == kOutside);

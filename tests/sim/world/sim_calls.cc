@@ -37,7 +37,7 @@ void SimChannel::Call(const std::string& path, absl::string_view /*principal*/,
 }
 
 std::shared_ptr<PeerStream> SimChannel::NewStream(const std::string& path,
-                                                             absl::string_view /*principal*/) {
+                                                  absl::string_view /*principal*/) {
   return std::make_shared<SimCall>(&calls_, shared_from_this(), path);
 }
 

@@ -44,8 +44,7 @@ class CallListener {
   virtual void Serve(const std::string& path, ServerCall& call, bool from_client) = 0;
 };
 
-class SimChannel final : public PeerChannel,
-                         public std::enable_shared_from_this<SimChannel> {
+class SimChannel final : public PeerChannel, public std::enable_shared_from_this<SimChannel> {
  public:
   // The hooks and completions run on `scheduler`.
   SimChannel(SimCalls* calls, SimScheduler* scheduler, NodeId from, NodeId to, std::string address)
@@ -60,7 +59,7 @@ class SimChannel final : public PeerChannel,
   void Call(const std::string& path, absl::string_view principal, const grpc::ByteBuffer& request,
             Duration timeout, std::function<void(PeerAnswer)> done) override;
   std::shared_ptr<PeerStream> NewStream(const std::string& path,
-                                                   absl::string_view principal) override;
+                                        absl::string_view principal) override;
 
   // Nothing arrives in either direction for so long. A long stall breaks the calls that it delays.
   void Stall(Duration length);

@@ -41,8 +41,7 @@ class FrontendSeams final : public shard::ShardDirectory, public Peers {
     LOG(FATAL) << "A handler of clients knows no lanes.";
   }
 
-  std::shared_ptr<PeerChannel> Find(NodeId node,
-                                               ChannelUse /*use*/) override {
+  std::shared_ptr<PeerChannel> Find(NodeId node, ChannelUse /*use*/) override {
     AddressBook& book = parts_.addresses;
     const auto channel = calls_.Connect(parts_.self.self.id, &scheduler_, book, node);
     if (channel == nullptr || channel->to() != NodeId(0)) return channel;
@@ -137,10 +136,10 @@ struct SimFrontend::Services {
   frontend::TurnService turn_service{key_service};
   frontend::BindingService binding_service{parts};
   frontend::LeadService lead_service{parts, /*ages=*/nullptr,
-                                      [this](const auto& step) { seams.OnLeadStep(step); }};
-  const std::vector<const Service*> all{
-      &log_service,  &key_service,     &commit_service, &history_service,
-      &turn_service, &binding_service, &lead_service};
+                                     [this](const auto& step) { seams.OnLeadStep(step); }};
+  const std::vector<const Service*> all{&log_service,     &key_service,  &commit_service,
+                                        &history_service, &turn_service, &binding_service,
+                                        &lead_service};
 };
 
 SimFrontend::SimFrontend(World* world, const Parts& parts, Prng prng)

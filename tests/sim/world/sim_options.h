@@ -247,6 +247,8 @@ inline constexpr uint64_t kFirstKeySeed = 2 * kFirstMemberSeed;
 inline constexpr uint64_t kFirstLockSeed = kFirstKeySeed + 1'000;
 // From here on, half have the prefix partitioner, and most without leases have owners.
 inline constexpr uint64_t kFirstOwnerSeed = kFirstKeySeed + 1'100;
+// From here on, the users send their Gets and writes through KeyService.Batch.
+inline constexpr uint64_t kFirstBatchSeed = kFirstKeySeed + 1'000'000;
 
 struct KeyOptions {
   // Zero: the run does not use KeyService.

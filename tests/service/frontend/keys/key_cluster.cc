@@ -182,8 +182,7 @@ std::string KeyCluster::Fill(const std::string& topic, int first, int end,
 
 Mirror& KeyCluster::Watch(int node, const v1::WatchRequest& request) {
   Mirror& mirror = mirrors_.emplace_back();
-  mirror.stream =
-      world().calls.Dial(NodeId(node))->NewStream(PathOf<v1::WatchRequest>(), "");
+  mirror.stream = world().calls.Dial(NodeId(node))->NewStream(PathOf<v1::WatchRequest>(), "");
   const auto on_message = [&mirror](grpc::ByteBuffer bytes) {
     v1::WatchResponse message;
     CHECK(grpc::SerializationTraits<v1::WatchResponse>::Deserialize(&bytes, &message).ok());

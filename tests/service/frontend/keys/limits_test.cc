@@ -106,11 +106,10 @@ class Flood {
 
   template <typename Response, typename Request>
   void Send(const Request& request, bool counts) {
-    CallUnary<Response>(*cluster_.world().calls.Dial(NodeId(node_)), "", request,
-                                   kTimeout,
-                                   [this, counts](const grpc::Status& status, const Response&) {
-                                     if (counts) ++outcomes_[ReasonOf(status)];
-                                   });
+    CallUnary<Response>(*cluster_.world().calls.Dial(NodeId(node_)), "", request, kTimeout,
+                        [this, counts](const grpc::Status& status, const Response&) {
+                          if (counts) ++outcomes_[ReasonOf(status)];
+                        });
   }
 
   std::map<std::string, int> outcomes_;

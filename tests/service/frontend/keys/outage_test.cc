@@ -51,8 +51,7 @@ TEST(OutageTest, NoCallWaitsForASilentLeaderMuchLongerThanTheTimeout) {
     EXPECT_EQ(put->reason(), "OK");
     EXPECT_EQ(get->reason(), "OK");
     ASSERT_TRUE(append->status.has_value());
-    EXPECT_FALSE(append->status->ok() ||
-                 IsRefused(RpcStatusOf(*append->status)));
+    EXPECT_FALSE(append->status->ok() || IsRefused(RpcStatusOf(*append->status)));
     cluster.RunFor(seconds(20));
     EXPECT_EQ(EpochOf(cluster, id).value(), before.value() + 1);
   }
@@ -252,8 +251,7 @@ TEST(OutageTest, APlannedMoveFailsNoUnstampedWrite) {
   const PartitionId id = cluster.Create("cfg");
   const int leader = cluster.LeaderOf(id);
   cluster.world().calls.SetDelay([](NodeId /*from*/, NodeId /*to*/, const std::string& path) {
-    return path == PathOf<v1::AppendBatchRequest>() ? milliseconds(2'000)
-                                                               : Duration::zero();
+    return path == PathOf<v1::AppendBatchRequest>() ? milliseconds(2'000) : Duration::zero();
   });
   const auto append = SendAppend(cluster, cluster.Beside(id));
   cluster.RunFor(milliseconds(100));

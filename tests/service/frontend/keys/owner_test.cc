@@ -83,8 +83,7 @@ std::string FalseConditionsOf(const Answer<Response>& answer) {
 }
 
 Offset LogEndOf(const Answer<v1::TxnResponse>& answer) {
-  return Offset(
-      MetadataNumber(RpcStatusOf(*answer.status), "log_end").value_or(0));
+  return Offset(MetadataNumber(RpcStatusOf(*answer.status), "log_end").value_or(0));
 }
 
 TEST(OwnerTest, OnlyThePresentOwnerWrites) {

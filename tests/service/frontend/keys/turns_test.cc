@@ -152,7 +152,7 @@ TEST_F(TurnsTest, AWaiterThatHasCancelledIsSkipped) {
   ASSERT_EQ(Acquire(v1::TURN_YIELD), "OK");
   const std::shared_ptr<SimChannel> channel = cluster_.world().calls.Dial(NodeId(leader_));
   CallUnary<v1::AwaitTurnResponse>(*channel, "", WaitOf(seconds(9)), seconds(10),
-                                              [](const grpc::Status&, const auto&) {});
+                                   [](const grpc::Status&, const auto&) {});
   Join(1);
   channel->Reset();
   Release();

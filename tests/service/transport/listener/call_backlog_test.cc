@@ -82,7 +82,7 @@ class BacklogTest : public testing::Test, public Clock {
         // A request has only its timeout, so the server misses the time in the socket.
         Call& call = calls_.emplace_back(*this, timeout.has_value() ? now_ + *timeout : kNever);
         call.in_socket = now_ - due;
-        backlog.Add(call, handler_, /*is_urgent=*/false);
+        backlog.Add(call, handler_, CallLoad::kOrdinary);
         call.ended_on_arrival = call.end.has_value();
         const size_t open = calls_.size() - FirstOpen();
         open_max_ = std::max(open_max_, open);
@@ -106,7 +106,7 @@ class BacklogTest : public testing::Test, public Clock {
 
   Call& Add(CallBacklog* backlog, Duration timeout) {
     Call& call = calls_.emplace_back(*this, now_ + timeout);
-    backlog->Add(call, handler_, /*is_urgent=*/false);
+    backlog->Add(call, handler_, CallLoad::kOrdinary);
     return call;
   }
 
@@ -245,7 +245,7 @@ TEST_F(BacklogTest, CallsWithoutADeadlineOutvoteAFewLateOnes) {
   while (calls_.size() < 60'000) {
     while (calls_.size() - FirstOpen() < 2'000) {
       const MonoTime deadline = calls_.size() % 100 == 0 ? now_ + milliseconds(2'500) : kNever;
-      backlog.Add(calls_.emplace_back(*this, deadline), handler_, /*is_urgent=*/false);
+      backlog.Add(calls_.emplace_back(*this, deadline), handler_, CallLoad::kOrdinary);
     }
     backlog.Turn();
   }
@@ -262,7 +262,7 @@ TEST_F(BacklogTest, EachConnectionStartsAFewUrgentCallsBetweenTwoTurns) {
     for (int i = 0; i < count; ++i) {
       Call& call = calls_.emplace_back(*this, kNever);
       call.connection = connection;
-      backlog.Add(call, handler, is_urgent);
+      backlog.Add(call, handler, is_urgent ? CallLoad::kUrgent : CallLoad::kOrdinary);
       started += call.end.has_value();
     }
     return started;
@@ -286,6 +286,23 @@ TEST_F(BacklogTest, EachConnectionStartsAFewUrgentCallsBetweenTwoTurns) {
   int started = 0;
   for (int i = 0; i < 100; ++i) started += add(1, std::to_string(i), true);
   EXPECT_EQ(started, CallBacklog::kCallsPerTurn / 2);
+}
+
+TEST_F(BacklogTest, ABatchTakesATurnSoThatTheSocketsAreReadBetweenTwoOfThem) {
+  CallBacklog backlog(*this, kAmple, [] {});
+  const CallHandler handler = [](ServerCall& call) { call.Close(nullptr, grpc::Status::OK); };
+  for (const CallLoad load :
+       {CallLoad::kBatch, CallLoad::kOrdinary, CallLoad::kBatch, CallLoad::kBatch}) {
+    backlog.Add(calls_.emplace_back(*this, kNever), handler, load);
+  }
+  EXPECT_EQ(FirstOpen(), 1u);
+  Call& renewal = calls_.emplace_back(*this, kNever);
+  backlog.Add(renewal, handler, CallLoad::kUrgent);
+  EXPECT_TRUE(renewal.end.has_value());
+  backlog.Turn();
+  EXPECT_EQ(FirstOpen(), 3u);
+  backlog.Turn();
+  EXPECT_TRUE(calls_[3].end.has_value());
 }
 
 TEST_F(BacklogTest, TheFirstRefusalsDoNotStallThePoller) {
@@ -321,7 +338,7 @@ TEST_F(BacklogTest, ASteadyQueueLosesOnlyTheCallsWhoseTimeoutIsTooShort) {
   while (calls_.size() < 60'000) {
     while (calls_.size() - FirstOpen() < 3'000) {
       const Duration timeout = seconds(calls_.size() % 10 == 0 ? 1 : 5);
-      backlog.Add(calls_.emplace_back(*this, now_ + timeout), handler_, /*is_urgent=*/false);
+      backlog.Add(calls_.emplace_back(*this, now_ + timeout), handler_, CallLoad::kOrdinary);
     }
     backlog.Turn();
   }
@@ -333,7 +350,7 @@ TEST_F(BacklogTest, CallsWithShorterTimeoutsGetTheirShareOfAnOverload) {
   while (calls_.size() < 90'000) {
     for (int i = 0; i < CallBacklog::kCallsPerTurn * 3 / 2; ++i) {
       const Duration timeout = seconds(calls_.size() % 11 == 0 ? 1 : 5);
-      backlog.Add(calls_.emplace_back(*this, now_ + timeout), handler_, /*is_urgent=*/false);
+      backlog.Add(calls_.emplace_back(*this, now_ + timeout), handler_, CallLoad::kOrdinary);
     }
     backlog.Turn();
   }
@@ -356,7 +373,7 @@ TEST_F(BacklogTest, ACallWhoseClientHasGoneDoesNotStart) {
 TEST_F(BacklogTest, AStoppingServerStartsAllCalls) {
   CallBacklog backlog(*this, kAmple, [] {});
   for (int i = 0; i < 100; ++i)
-    backlog.Add(calls_.emplace_back(*this, kNever), handler_, /*is_urgent=*/false);
+    backlog.Add(calls_.emplace_back(*this, kNever), handler_, CallLoad::kOrdinary);
   EXPECT_EQ(timely_, size_t{CallBacklog::kCallsPerTurn});
   backlog.StartAll();
   EXPECT_EQ(timely_, 100u);

@@ -24,15 +24,15 @@ TEST(GrpcMemoryMaxTest, ItIsNeverBelowTheBudget) {
 TEST(BacklogRuleTest, ReadIndexNeverWaitsAndRenewalsAreUrgent) {
   for (const char* path : {"/quorum.v1.LogService/ListOffsets", "/quorum.v1.TurnService/AwaitTurn",
                            "/quorum.v1.LeadService/Lead", "/grpc.health.v1.Health/Check"}) {
-    EXPECT_EQ(BacklogRuleOf(path), BacklogRule::kNeverWaits) << path;
+    EXPECT_EQ(BacklogLoadOf(path), std::nullopt) << path;
   }
   for (const char* path : {"/quorum.v1.KeyService/Put", "/quorum.v1.KeyService/Txn",
                            "/quorum.v1.CommitService/Commit"}) {
-    EXPECT_EQ(BacklogRuleOf(path), BacklogRule::kUrgent) << path;
+    EXPECT_EQ(BacklogLoadOf(path), CallLoad::kUrgent) << path;
   }
   for (const char* path : {"/quorum.v1.KeyService/Get", "/quorum.v1.LogService/Append",
                            "/quorum.v1.HistoryService/History"}) {
-    EXPECT_EQ(BacklogRuleOf(path), BacklogRule::kWaits) << path;
+    EXPECT_EQ(BacklogLoadOf(path), CallLoad::kOrdinary) << path;
   }
 }
 
@@ -40,9 +40,10 @@ TEST(BacklogRuleTest, NodesAndOperatorsNeverWaitButTheClientsOfANewServiceDo) {
   for (const char* path :
        {"/quorum.v1.VoterService/Vote", "/quorum.v1.ObserverService/Fetch",
         "/quorum.v1.NodeService/ReportPlans", "/quorum.v1.AdminService/AddVoter"}) {
-    EXPECT_EQ(BacklogRuleOf(path), BacklogRule::kNeverWaits) << path;
+    EXPECT_EQ(BacklogLoadOf(path), std::nullopt) << path;
   }
-  EXPECT_EQ(BacklogRuleOf("/quorum.v1.FutureService/Call"), BacklogRule::kWaits);
+  EXPECT_EQ(BacklogLoadOf("/quorum.v1.KeyService/Batch"), CallLoad::kBatch);
+  EXPECT_EQ(BacklogLoadOf("/quorum.v1.FutureService/Call"), CallLoad::kOrdinary);
 }
 
 }  // namespace

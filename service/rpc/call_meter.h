@@ -20,7 +20,7 @@
 #include "base/meters/histogram.h"
 #include "base/time.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 struct MethodReading {
   // "package.Service/Method"; "(other)" for all methods that the node does not have.
@@ -70,4 +70,4 @@ class CallMeter {
   absl::flat_hash_map<std::string, Row*> by_path_;
 };
 
-}  // namespace quorum::transport
+}  // namespace quorum

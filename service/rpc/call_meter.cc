@@ -1,8 +1,8 @@
-#include "service/transport/runtime/call_meter.h"
+#include "service/rpc/call_meter.h"
 
 #include "absl/status/status.h"
 
-namespace quorum::transport {
+namespace quorum {
 
 CallMeter::CallMeter(const Clock& clock, const std::vector<std::string>& paths)
     : clock_(clock), rows_(paths.size() + 1) {
@@ -47,4 +47,4 @@ void CallMeter::Timer::End(grpc::StatusCode code) {
   row_->open.fetch_sub(1, std::memory_order_relaxed);
 }
 
-}  // namespace quorum::transport
+}  // namespace quorum
