@@ -2,7 +2,8 @@
 
 usage: prefix_rights_test.py QUORUMD QUORUMCTL
 
-rights_test.py runs every method as a tenant against the keys of others.
+rights_test.py runs every method as a tenant against the keys of others, and neighbours_test.py
+searches what a tenant gets for those keys.
 """
 
 import base64
@@ -25,7 +26,6 @@ from gate_support import (
 from history_case import (
     KEPT_LEASES,
     SHORT,
-    HistoryCase,
     history,
     mark,
     offsets,
@@ -35,9 +35,9 @@ from history_case import (
     writes,
 )
 from key_case import KEYS, KIB, Keys, puts
-from secure_cluster import ANONYMOUS, SecureCluster
+from secure_cluster import ANONYMOUS
+from tenant_case import BY_PREFIX, TenantCase
 
-BY_PREFIX = {"key.partitioner": "prefix"}
 FOREIGN = ("", "acme", "acme2/k", "/acme/k", "ACME/k", "beta/k", "beta/acme/k")
 CONDITIONS = ({"if_version": "1-1-1"}, {"if_value": "v"}, {"if_binary_value": b"v"},
               {"if_absent": True})
@@ -76,55 +76,7 @@ def swaps_of(key: str) -> list[Request]:
         ("AwaitTurn", {**one, "timeout": {}}))]
 
 
-def crc32c(data: bytes) -> int:
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = (crc >> 1) ^ (0x82F63B78 * (crc & 1))
-    return crc ^ 0xFFFFFFFF
-
-
-def image_token_in(page_token: str) -> bytes:
-    return base64.urlsafe_b64decode(page_token.split(".")[-2] + "==")
-
-
-def moved(page_token: str, distance: int) -> str:
-    """The token with another position in the snapshot, and the checksum that fits it."""
-    inner = image_token_in(page_token)
-    position = int.from_bytes(inner[16:24], "little") + distance
-    rest = inner[4:16] + position.to_bytes(8, "little") + inner[24:]
-    text = base64.urlsafe_b64encode(crc32c(rest).to_bytes(4, "little") + rest).rstrip(b"=")
-    return ".".join([*page_token.split(".")[:-2], text.decode(), ""])
-
-
-class PrefixRightsTest(HistoryCase):
-    """Each case has a topic and a principal with its own name. `ctl` calls as cn:admin."""
-
-    cluster_type = SecureCluster
-    cluster: SecureCluster
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        super().setUpClass()
-        cls.environment["QUORUM_TLS_DIR"] = cls.cluster.admin_dir
-
-    def begin(self, topic: str, *entries: str, partitions: int = 1,
-              config: dict[str, str] = KEPT_LEASES | BY_PREFIX) -> list[Keys]:
-        """Returns the tenant at the leader, at a follower and at a node without a replica."""
-        self.topic = topic
-        self.admins = self.create(topic, partitions, config=config)
-        alter_access(self.cluster, put_grants=self.grants(*entries))
-        token = self.cluster.issuer.token(topic)
-        (self.folder / topic).write_text(token)
-        return [Keys(self.enterContext(self.cluster.channel(keys.node, ANONYMOUS, token)), topic,
-                     keys.node) for keys in self.admins]
-
-    def grants(self, *entries: str) -> list[dict[str, str]]:
-        """An entry is a role, and the pattern behind the topic's name."""
-        parts = (entry.partition(" ") for entry in entries)
-        return [grant(f"jwt:{self.topic}", role, self.topic + rest) for role, _, rest in parts]
-
+class PrefixRightsTest(TenantCase):
     def expect(self, tenant: Keys, requests: list[Request], missing_role: str | None) -> None:
         for method, fields in requests:
             outcome = call(tenant.channel, method, topic=tenant.topic, **fields)
@@ -236,17 +188,7 @@ class PrefixRightsTest(HistoryCase):
             tokens.append(one.next_page_token)
         self.assertEqual(found, own)
         self.assertEqual(writes(admin, **asked), own)
-        digest = must(admin.channel, "Read", topic=self.topic, partition=0,
-                      earliest=True).snapshot_begin.sha256
-        inside = [token for token in tokens if token and image_token_in(token)]
-        unsealed = page(admin, prefix="acme/", page_size=20).next_page_token
-        self.assertIn(digest, image_token_in(unsealed))
-        self.assertNotIn(digest, b"".join(map(image_token_in, inside)))
-        self.assertEqual(moved(inside[0], 0), inside[0])
         for tenant in tenants:
-            for token in (moved(inside[0], 1), unsealed):
-                self.assertEqual(history(tenant, **asked, page_token=token).bad_fields,
-                                 ["page_token"])
             listed = tenant.must("List", **asked).next_page_token
             for start in (b"", b"able/"):
                 text = base64.urlsafe_b64encode(start).rstrip(b"=").decode()
