@@ -47,7 +47,8 @@ const (
 // QUOTA_EXCEEDED if it would take the keys with that first component beyond the limit, and one that
 // only enlarges values, beyond twice the limit. A write that does not enlarge its tenant passes.
 // Keys without a slash count as one tenant in each partition. Only committed writes count, so
-// concurrent ones can overshoot.
+// concurrent ones can overshoot. A Txn with `if_owner` is not limited if its caller has the role
+// `fence` on the topic, so a controller can still serve a full tenant.
 //
 // A write has the three outcomes of an append: committed, refused (the ErrorInfo has `outcome` =
 // "refused"), and unknown. The node that takes a write repeats it through a failover, and it
@@ -207,7 +208,8 @@ type KeyService_WatchClient = grpc.ServerStreamingClient[WatchResponse]
 // QUOTA_EXCEEDED if it would take the keys with that first component beyond the limit, and one that
 // only enlarges values, beyond twice the limit. A write that does not enlarge its tenant passes.
 // Keys without a slash count as one tenant in each partition. Only committed writes count, so
-// concurrent ones can overshoot.
+// concurrent ones can overshoot. A Txn with `if_owner` is not limited if its caller has the role
+// `fence` on the topic, so a controller can still serve a full tenant.
 //
 // A write has the three outcomes of an append: committed, refused (the ErrorInfo has `outcome` =
 // "refused"), and unknown. The node that takes a write repeats it through a failover, and it

@@ -29,6 +29,9 @@ class LocalTxn : public TxnAttempt {
   LocalTxn(KeyTables& tables, Turns& turns, TxnAttempt attempt)
       : TxnAttempt(std::move(attempt)), tables_(tables), turns_(turns), parts_(tables.parts()) {
     if (partition.partitioner != KeyPartitioner::kPrefix) return;
+    // The appends of such an owner are not limited either. `if_owner` alone proves nothing, because
+    // a tenant can work out the grant.
+    if (txn.Owner().has_value() && HasRight(options.caller.get(), Right::kFence, topic())) return;
     const auto view = parts_.catalog.FindTopic(partition.id.topic);
     if (view != nullptr) tenant_bytes_ = view->policy.tenant_bytes;
   }

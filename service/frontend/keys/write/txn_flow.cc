@@ -322,6 +322,13 @@ void StartTxn(TxnParts& shared, const CallOptions& options, KeyWrite write) {
   ClientParts& parts = shared.tables.parts();
   if (const auto error = kept->txn.Check(parts.limits)) return refuse(*error);
   const auto start = [&shared, kept, refuse](const KeyTopic& topic) {
+    // A key may hash to a partition that another member owns.
+    if (kept->txn.Owner().has_value() && !topic.partition.has_value() &&
+        topic.view->partitions.size() > 1) {
+      return refuse(InvalidField("partition",
+                                 "is required with if_owner, because the topic has several: name "
+                                 "the partition of the grant"));
+    }
     const auto found = topic.PlaceOf(kept->txn.first_key());
     if (!found) return refuse(found.error());
     const auto& partition = *found;

@@ -229,5 +229,17 @@ TEST(OwnerTest, ARetryFindsItsOwnWriteBehindTheNextOwner) {
   });
 }
 
+TEST(OwnerTest, ATxnMustNameThePartitionOfItsGrantIfThereAreSeveral) {
+  OwnedTopic owned;
+  owned.cluster.Create("two", false, 0, {{"key.partitioner", "murmur2"}}, /*partitions=*/2);
+  v1::TxnRequest txn = owned.Put(owned.Take(), "v");
+  txn.set_topic("two");
+  txn.clear_topic_id();
+  const auto answer = owned.Call(1, txn);
+  EXPECT_EQ(answer.reason(), "INVALID_REQUEST");
+  EXPECT_THAT(answer.status->error_message(), ::testing::HasSubstr("partition of the grant"));
+  EXPECT_TRUE(IsRefused(RpcStatusOf(*answer.status)));
+}
+
 }  // namespace
 }  // namespace quorum::sim
