@@ -46,6 +46,8 @@ struct ClientLimits {
   size_t table_memory = size_t{1} << 30;
   // Each replica of a topic with key.partitioner loads its table before a call needs it.
   bool warm_tables = true;
+  // At least two, so that one long piece of work does not hold up all others.
+  size_t workers = 2;
   // The limits below have no flags. Only tests change them.
 
   // A redirected entry of a batched call waits so long for others (entry_forwarder.h).
@@ -101,8 +103,7 @@ struct ClientParts {
   AttemptWatch attempts{*this, std::chrono::milliseconds(40)};
   AttemptWatch streams{*this, std::chrono::milliseconds(200)};
   // Declared last, so that it is destroyed first: its queued work uses the parts above.
-  // Two threads, so that one long piece of work does not hold up all others.
-  FairWorkers fair_workers{scheduler, 2};
+  FairWorkers fair_workers{scheduler, limits.workers};
   Workers& workers = fair_workers.direct();
 };
 

@@ -301,6 +301,7 @@ ServeConfig ServeConfigOf(const Flags& flags) {
   ServeConfig config = flags.serve;
   config.flags = FlagsAsText(flags);
   if (config.shards == 0) config.shards = std::max<size_t>(1, CpuLimit() / 2);
+  config.limits.workers = std::max(config.limits.workers, config.shards);
   size_t& memory_max = config.limits.memory_max;
   if (memory_max == 0) memory_max = std::max(kMemoryMaxLeast, MemoryLimit() / 8);
   if (!flags.IsGiven("table_memory")) config.limits.table_memory = MemoryLimit() / 8;
