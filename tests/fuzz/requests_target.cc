@@ -6,6 +6,7 @@
 #include <grpc/byte_buffer.h>
 #include <zlib.h>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -28,7 +29,9 @@
 #include "grpc/reflection/v1/reflection.pb.h"
 #include "grpc/reflection/v1alpha/reflection.pb.h"
 #include "quorum/v1/every_schema.h"
+#include "quorum/v1/key.pb.h"
 #include "quorum/v1/log.pb.h"
+#include "service/frontend/keys/batch_request.h"
 #include "service/frontend/keys/table/key_tokens.h"
 #include "service/frontend/read/image_cursor.h"
 #include "service/frontend/write/append_request.h"
@@ -275,6 +278,38 @@ Parser TokenParser(const char* name, const Token& seed,
   return {name, check, {FormatToken(seed, filter)}};
 }
 
+// A batch that is split by hand must have the operations that protobuf finds in it.
+Rewritten CheckBatch(absl::string_view input) {
+  const auto operations = frontend::SplitBatch(input);
+  v1::BatchRequest parsed;
+  if (!operations || !parsed.ParseFromString(input)) return std::nullopt;
+  CHECK_EQ(operations->size(), static_cast<size_t>(parsed.operations_size()));
+  for (size_t i = 0; i < operations->size(); ++i) {
+    const frontend::BatchOperation& split = (*operations)[i];
+    const auto& whole = parsed.operations(static_cast<int>(i));
+    CHECK_EQ(split.field, whole.request_case());
+    CHECK(split.timeout == std::chrono::milliseconds(whole.deadline_ms()));
+    const pb::Message& request = whole.GetReflection()->GetMessage(
+        whole, whole.GetDescriptor()->FindFieldByNumber(split.field));
+    const std::unique_ptr<pb::Message> alone(request.New());
+    CHECK(alone->ParseFromString(split.request));
+    CHECK_EQ(alone->SerializeAsString(), request.SerializeAsString());
+    CHECK(!whole.get().has_forwarded_by() && !whole.put().has_forwarded_by() &&
+          !whole.delete_().has_forwarded_by() && !whole.txn().has_forwarded_by() &&
+          !whole.commit().txn().has_forwarded_by());
+  }
+  return std::string(input);
+}
+
+std::string SampleBatch() {
+  v1::BatchRequest batch;
+  batch.add_operations()->mutable_get()->set_key("web/color");
+  batch.add_operations()->mutable_put()->set_no_forward(true);
+  batch.add_operations()->mutable_commit()->mutable_txn()->set_no_forward(true);
+  batch.mutable_operations(2)->set_deadline_ms(700);
+  return batch.SerializeAsString();
+}
+
 // The generated pool has only the schemas that the program refers to.
 void LinkSchemas() {
   (void)grpc::health::v1::HealthCheckRequest::descriptor();
@@ -295,6 +330,7 @@ std::vector<Parser> Parsers() {
                    std::string("\0\x03\0\0\0\0\0\0\0\0\0", 11));
   std::vector<Parser> parsers = {{"compressed", CheckCompressed, {gzip}},
                                  {"plain", CheckPlain, {std::string(kPlainBytesMax, 'x')}}};
+  parsers.push_back({"batch", CheckBatch, {SampleBatch()}});
   parsers.push_back(TokenParser("page_token", frontend::PageToken{TopicId(7), 2, "web/color"},
                                 frontend::ParsePageToken));
   parsers.push_back(TokenParser(
