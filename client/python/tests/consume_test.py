@@ -371,6 +371,7 @@ class ExamplesTest(WithNode):
             return [record.value for record in tail if record.key != b"position"]
 
         self.client.create_topic("invoices", 2, config={"lead.grace.ms": 300})
+        self.addCleanup(self.client.delete_topic, "invoices")
         wanted: list[bytes] = []
         for end in (subprocess.Popen.kill, subprocess.Popen.kill, subprocess.Popen.terminate):
             values = [b"%d" % number for number in range(len(wanted), len(wanted) + 300)]
@@ -384,6 +385,17 @@ class ExamplesTest(WithNode):
                 until("all is done", lambda: min(len(results(0)), len(results(1))) >= len(wanted))
             end(copy)
         self.assertEqual((copy.wait(), results(0), results(1)), (0, wanted, wanted))
+
+    def test_the_pipeline_fails_while_a_partition_of_its_input_has_no_output(self) -> None:
+        self.client.create_topic("invoices", 1)
+        self.addCleanup(self.client.delete_topic, "invoices")
+        self.assertEqual(self.start("pipeline.py").wait(), 1)
+        self.client.increase_partitions("invoices", 2)
+        self.append("orders", 1, "paid")
+        copy = self.start("pipeline.py")
+        self.assertEqual(next(self.client.tail("invoices", 1)).value, b"invoice for paid")
+        self.client.increase_partitions("orders", 3)
+        self.assertEqual(copy.wait(), 1)
 
     def test_the_control_plane_retries_each_object_and_deletes_it_after_its_cleanup(self) -> None:
         def hear(*wanted: str) -> None:
