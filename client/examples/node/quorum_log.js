@@ -309,11 +309,20 @@ export function watch(keys, request) {
  * If a snapshot of records has replaced the next record, as after a compaction, it calls onReset
  * and starts over with the records of the snapshot. onReset must discard all state.
  *
- * Throws an error if the log no longer has the next record in any other case, if the topic is
- * restored or created again, or if a recovery from a lost majority gives up records that were
- * yielded (RECORDS_LOST).
+ * Throws an error if the log no longer has the next record in any other case, if it ends before
+ * `offset`, if the topic is restored or created again, or if a recovery from a lost majority gives
+ * up records that were yielded (RECORDS_LOST).
  */
 export async function* follow(log, topic, partition, offset = 0, topicId, lastEpoch, onReset) {
+  if (Number(offset) > 0) {
+    // A Tail would wait for an offset beyond the end, and skip the records below it. This Read
+    // returns no records, and its high watermark is linearizable.
+    const read = { topic, partition, topicId, offset: String(2n ** 62n - 1n) };
+    const { highWatermark } = await retry(log, 'read', read);
+    if (Number(offset) > Number(highWatermark)) {
+      throw new Error(`offset ${offset} is beyond the end of the log, which is ${highWatermark}`);
+    }
+  }
   const withRecords = ['SNAPSHOT_KIND_COMPACTED', 'SNAPSHOT_KIND_RESTORED'];
   const patience = { millis: SILENCE_MS };
   let yielded = [Number(offset), lastEpoch];

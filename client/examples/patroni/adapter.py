@@ -21,8 +21,10 @@ from quorum.v1 import key_pb2, key_pb2_grpc
 
 logger = logging.getLogger(__name__)
 
+# Proxies send the last two codes when they lose a node.
 _TRANSIENT = {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED,
-              grpc.StatusCode.RESOURCE_EXHAUSTED, grpc.StatusCode.CANCELLED}
+              grpc.StatusCode.RESOURCE_EXHAUSTED, grpc.StatusCode.CANCELLED,
+              grpc.StatusCode.INTERNAL, grpc.StatusCode.UNKNOWN}
 # A frozen leader can cost two attempts: one that a follower forwards to it, and one of its own.
 _ATTEMPTS_PER_TIMEOUT = 4
 _PAUSE_SECONDS = 0.1

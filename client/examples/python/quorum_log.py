@@ -290,6 +290,17 @@ def behind(message: log_pb2.TailResponse) -> dict[str, Any] | None:
     return None
 
 
+def checked(log: Nodes, offset: int, **place: Any) -> int:
+    """Returns a saved offset, or raises a LookupError if it is beyond the end of the log. A Tail
+    would wait for that offset, and skip the records below it."""
+    if offset > 0:
+        # The answer has no records, and its high watermark is linearizable.
+        end = retry(log.Read, log_pb2.ReadRequest(offset=2**62 - 1, **place)).high_watermark
+        if offset > end:
+            raise LookupError(f"offset {offset} is beyond the end of the log, which is {end}")
+    return offset
+
+
 def follow(
     log: Nodes,
     topic: str,
@@ -305,9 +316,10 @@ def follow(
     If a snapshot of records has replaced the next record, as after a compaction, it calls on_reset
     and starts over with the records of the snapshot. on_reset must discard all state.
 
-    Fails with a LookupError if the log no longer has the next record in any other case, and with
-    TOPIC_REPLACED if the topic is restored or created again. Fails with RECORDS_LOST if a recovery
-    from a lost majority gives up records that it has yielded."""
+    Fails with a LookupError if the log no longer has the next record in any other case, or ends
+    before `offset`. Fails with TOPIC_REPLACED if the topic is restored or created again, and with
+    RECORDS_LOST if a recovery from a lost majority gives up records that it has yielded."""
+    offset = checked(log, offset, topic=topic, partition=partition, topic_id=topic_id)
     yielded: dict[str, Any] = {"offset": offset, "last_epoch": last_epoch}
     with_records = (log_pb2.SNAPSHOT_KIND_COMPACTED, log_pb2.SNAPSHOT_KIND_RESTORED)
     while True:

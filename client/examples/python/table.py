@@ -6,7 +6,7 @@ usage: table.py HOST:PORT,... TOPIC PARTITION
 import sys
 
 from quorum.v1 import log_pb2
-from quorum_log import behind, connect, next_offset, retry
+from quorum_log import behind, checked, connect, next_offset, retry
 
 
 class Table:
@@ -15,7 +15,7 @@ class Table:
     def __init__(self, log, place, on_change, topic_id=None, offset=0, rows=(), epoch=None):
         self.log, self.place, self.on_change = log, place, on_change
         self.topic_id, self.offset, self.rows, self.epoch = topic_id, offset, dict(rows), epoch
-        self._start = {"offset": offset, "last_epoch": epoch}
+        self._start = {"offset": checked(log, offset, **place), "last_epoch": epoch}
 
     def wait_for(self, offset, epoch=0):
         """Applies the log below `offset`. Name the `leader_epoch` of your append too, so that lost

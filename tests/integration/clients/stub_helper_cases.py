@@ -154,6 +154,36 @@ class Cases(unittest.TestCase):
         self.assertEqual(decided, {"controller", *(f"shard-{shard}" for shard in range(4))})
         self.assertEqual(starts, [(0, 0), (1, 0), (2, 0), (7, 3)])
 
+    def test_a_reader_refuses_a_start_beyond_the_end_of_the_log(self):
+        from quorum.v1 import log_pb2
+
+        python = "import sys; sys.path.append('client/examples/python'); import table; "
+        python += "import quorum_log as q; log, at = q.connect(sys.argv[1]), int(sys.argv[2]); "
+        node = "import * as q from './client/examples/node/quorum_log.js'; "
+        node += "const [, nodes, at] = process.argv; "
+        node += "await q.follow(q.connect(nodes), 't', 0, at).next(); process.exit();"
+        self.built("Node.js")
+        # The last word is the controller.
+        interpreter = [*self.built("Python")[1][:-1], "-c"]
+        readers = [
+            [*interpreter, python + "next(q.follow(log, 't', 0, at))"],
+            [*interpreter, python + "table.Table(log, {'topic': 't', 'partition': 0}, print, "
+                                    "offset=at).wait_for(at + 1)"],
+            ["node", "--input-type=module", "-e", node],
+        ]
+
+        def tail(request, _context):
+            yield records(request.offset, (b"k", b"v"), next_offset=request.offset + 1)
+
+        with scripted_log.serve(Read=lambda *_: log_pb2.ReadResponse(high_watermark=3),
+                                Tail=tail) as address:
+            for words in readers:
+                at_end, beyond = (
+                    subprocess.run([*words, address, start], cwd=ROOT, check=False, text=True,
+                                   capture_output=True, timeout=WAIT_SECONDS) for start in "34")
+                self.assertEqual(at_end.returncode, 0, at_end.stderr)
+                self.assertIn("offset 4 is beyond the end of the log, which is 3", beyond.stderr)
+
     def compacted_topic(self, name):
         """Its snapshot has decisions about the shards 0 to 9."""
         from quorum.v1 import admin_pb2, admin_pb2_grpc, log_pb2, log_pb2_grpc
