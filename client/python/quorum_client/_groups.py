@@ -11,10 +11,8 @@ from ._v1.log_pb2 import TailRequest
 from ._values import Position, Topic, check_position
 
 _FIELDS = {"offset", "topicId", "topic_id", "lastEpoch", "last_epoch"}
-# The log fences each position, so a successor need not wait for the end of a lease.
-_GROUP_SETTINGS = (
-    "--config=cleanup.policy=compact --config=segment.bytes=1MiB --config=lead.grace.ms=300"
-)
+# The grace keeps its default, because the log fences a position, but not a handler's effects.
+_GROUP_SETTINGS = "--config=cleanup.policy=compact --config=segment.bytes=1MiB"
 
 
 def format_position(position: Position) -> str:

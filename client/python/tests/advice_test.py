@@ -66,7 +66,7 @@ class AdviceTest(consume_test.WithGroup):
     def test_names_with_a_dash_from_the_creation_of_a_group_to_a_skip(self) -> None:
         self.topic, self.group = f"-{self.topic}", f"--{self.group}"
         self.client.create_topic(self.topic)
-        self.shell(self.advice("does not exist.* --config=lead.grace.ms=300 "))
+        self.shell(self.advice("does not exist(?!.*grace).* --config=segment.bytes=1MiB -- "))
         self.client.increase_partitions(self.topic, 2)
         self.shell(self.advice("has 1 partitions"))
         self.append(self.topic, 0, "a", "bad", "b")
