@@ -38,7 +38,7 @@ from ._partitioner import partition_of_key
 from ._plain import Client, Table, Tail, TailMany, connect
 from ._plain_kv import KV, Lock, Watch
 from ._plain_lead import Shard, ShardTable
-from ._plain_producer import Producer
+from ._plain_producer import Producer, Scope
 from ._rows import TableView
 from ._v1 import history_pb2, key_pb2
 from ._values import (
@@ -87,6 +87,7 @@ __all__ = [
     "RecordsGoneError",
     "RefusedError",
     "Reset",
+    "Scope",
     "Shard",
     "ShardTable",
     "SnapshotEnd",

@@ -10,6 +10,7 @@ from typing import TypeAlias
 
 from ._errors import QuorumError
 from ._futures import AnyFuture, AnySendFuture, claim
+from ._scope import ScopeCore
 from ._values import Committed, Position
 
 
@@ -27,8 +28,8 @@ class Append:
     expected_offset: int | None
     deadline: float
     future: AnyFuture
-    # True if the caller waits for the outcome, so that `flush` need not report it.
-    awaited: bool
+    # The scope whose flush reports a failure. None if the caller waits for the outcome.
+    scope: ScopeCore | None
     # For a compare-and-set: the position of its read. The condition then covers only the keys.
     read_at: Position | None = None
     # None until the lane has asked for the append. After that, the caller cannot withdraw it.
@@ -37,6 +38,10 @@ class Append:
     irrevocable: bool = False
 
     calls = 1
+
+    @property
+    def awaited(self) -> bool:
+        return self.scope is None
 
     @property
     def is_withdrawn(self) -> bool:
@@ -70,7 +75,7 @@ class Append:
 
 
 class Run:
-    """Consecutive sends of one record each to a partition, which pass the lane as one append.
+    """A scope's consecutive sends of one record to a partition, which pass the lane as one append.
 
     A run can only commit. Before one of its sends fails or is withdrawn, the lane splits it. The
     run holds its futures weakly, because most programs drop them, and they then need no outcome.
@@ -80,8 +85,11 @@ class Run:
     awaited = goes_alone = is_withdrawn = False
     expected_offset = read_at = None
 
-    def __init__(self, topic: str, deadline: float, open_until: float, irrevocable: bool) -> None:
+    def __init__(
+        self, topic: str, scope: ScopeCore, deadline: float, open_until: float, irrevocable: bool
+    ) -> None:
         self.topic = topic
+        self.scope = scope
         self.deadline = deadline
         self.open_until = open_until
         self.irrevocable = irrevocable
@@ -118,7 +126,7 @@ class Run:
             future: AnyFuture = futures.get(index) or concurrent.futures.Future()
             claimed = None if self._cancelled is None else index not in self._cancelled
             parts.append(Append(self.topic, None, None, [record], len(record), None, self.deadline,
-                                future, False, None, claimed, self.irrevocable))
+                                future, self.scope, None, claimed, self.irrevocable))
         self._kept.clear()
         return parts
 

@@ -14,6 +14,7 @@ from ._attempts import Attempts, Kind
 from ._errors import Failure, QuorumError, refused
 from ._link import LIST_OFFSETS
 from ._nodes import Nodes
+from ._tasks import spawn
 from ._v1 import log_pb2
 from ._values import Position
 
@@ -32,7 +33,7 @@ class Barrier:
         future: asyncio.Future[Position] = asyncio.get_running_loop().create_future()
         self._callers[future] = deadline
         if self._task is None or self._task.done():
-            self._task = asyncio.create_task(self._run())
+            self._task = spawn(self._run())
         try:
             async with asyncio.timeout(deadline - time.monotonic()):
                 return await future

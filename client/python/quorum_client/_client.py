@@ -3,7 +3,6 @@
 import asyncio
 import dataclasses
 import functools
-import logging
 from collections.abc import AsyncGenerator, Iterable, Mapping
 from typing import Protocol
 
@@ -11,7 +10,7 @@ from ._attempts import Attempts, Kind
 from ._commit import Committer
 from ._credentials import Credentials
 from ._cursor import Cursor
-from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed, invalid
+from ._errors import QuorumError, RefusedError, closed, invalid
 from ._key_leaders import KeyLeaders
 from ._key_stub import AioKeyStub
 from ._keys import get
@@ -24,9 +23,12 @@ from ._owners import describe_owners, watch_owners
 from ._producer import ProducerCore
 from ._reader import Reader
 from ._rows import Rows
+from ._scope import graver, keeping_exception
+from ._shard import ShardCore
 from ._stalls import warning_of_stalls
 from ._table import TableCore
 from ._tail_many import ManyCore, Starts
+from ._tasks import Guard, spawn
 from ._turns import Lines
 from ._v1 import admin_pb2
 from ._values import (
@@ -47,7 +49,6 @@ from ._values import (
     naming,
 )
 
-_LOG = logging.getLogger("quorum_client")
 _TIMEOUT_SECONDS = 30.0
 _TOPICS_PER_PAGE = 1000
 _TAIL_HEARTBEAT_SECONDS = 5
@@ -114,6 +115,15 @@ class ClientCore:
             functools.partial(_make_committer, self.nodes, self.timeout)
         )
         self._lock_lines = Lines()
+        self._guard: Guard | None = None
+
+    def close_with_loop(self) -> None:
+        """Makes the end of the running event loop flush and close the client."""
+        if self._guard is None or self._guard.done():
+            self._guard = Guard(self)
+
+    def has_open_appends(self) -> bool:
+        return any(producer.has_open_appends() for producer in self._all_producers())
 
     async def open(self) -> None:
         try:
@@ -124,16 +134,20 @@ class ClientCore:
 
     async def close(self, check: bool, only_sends: bool = False) -> None:
         self._closing = True
-        closes = [self.close_producer(one, check, only_sends) for one in list(self._producers)]
-        for reader in list(self._readers):
-            if isinstance(reader, Member):
-                closes += [shard.drain_sends(check, self.timeout) for shard in reader.shards]
+        for producer in self._all_producers():
+            producer.refuse_further()
         try:
-            failures = [one for one in await asyncio.gather(*closes, return_exceptions=True) if one]
+            await self.flush(check, only_sends)
         finally:
             await self.abort()
-        if failures:
-            raise max(failures, key=lambda error: isinstance(error, UnknownOutcomeError))
+
+    async def flush(self, check: bool, only_sends: bool) -> None:
+        """Waits for all producers and shards, and raises the gravest failure."""
+        flushes = [producer.flush(check, only_sends) for producer in list(self._producers)]
+        flushes += [shard.flush_sends(check, self.timeout) for shard in self._shards()]
+        results = await asyncio.gather(*map(spawn, flushes), return_exceptions=True)
+        if failures := [one for one in results if one is not None]:
+            raise functools.reduce(graver, failures)
 
     async def end_block(
         self, kind: type[BaseException] | None, producer: ProducerCore | None = None
@@ -143,23 +157,19 @@ class ClientCore:
         An interrupt ends the waits of blocking appends, but the program counts its sends as done.
         """
         only_sends = issubclass(kind or object, KeyboardInterrupt | asyncio.CancelledError)
-        try:
+        with keeping_exception(kind):
             if producer is None:
                 await self.close(True, only_sends)
-            else:
+            elif not producer.dismissed:
                 await self.close_producer(producer, True, only_sends)
-        except QuorumError as error:
-            if kind in (None, SystemExit):
-                raise
-            # The block's own exception must not be replaced.
-            _LOG.error("a send has failed: %s", error)
 
     async def abort(self) -> None:
-        tasks = [task for producer in list(self._producers) for task in producer.stop()]
+        producers, self._producers = list(self._producers), set()
+        tasks = [task for producer in producers for task in producer.stop()]
         for reader in list(self._readers):
             tasks += reader.stop(closed("client"))
         await self.nodes.close()
-        await _ended(tasks)
+        await _ended(tasks + ([] if self._guard is None else self._guard.dismiss()))
 
     async def create_topic(
         self,
@@ -353,12 +363,14 @@ class ClientCore:
     async def close_producer(
         self, producer: ProducerCore, check: bool, only_sends: bool = False
     ) -> None:
+        producer.refuse_further()
         try:
-            await producer.drain(check, only_sends)
+            await producer.flush(check, only_sends)
         finally:
             await self.abort_producer(producer)
 
     async def abort_producer(self, producer: ProducerCore) -> None:
+        producer.dismissed = True
         self._producers.discard(producer)
         await _ended(producer.stop())
 
@@ -375,6 +387,13 @@ class ClientCore:
 
     async def close_reader(self, reader: Reader | TableCore | ManyCore) -> None:
         await _ended(self.stop_reader(reader))
+
+    def _all_producers(self) -> list[ProducerCore]:
+        return [*self._producers, *(shard.producer for shard in self._shards())]
+
+    def _shards(self) -> list[ShardCore]:
+        members = [one for one in list(self._readers) if isinstance(one, Member)]
+        return [shard for member in members for shard in member.shards]
 
     def _check_open(self) -> None:
         if self.nodes.closed:

@@ -15,6 +15,7 @@ from ._groups import check_group, check_input, is_compacted, suggest_creation
 from ._partition_consumer import Exit, PartitionConsumer, Shared
 from ._shard import ShardCore
 from ._stalls import Stalls, warning_of_stalls
+from ._tasks import spawn
 from ._values import Owners, Position, Topic
 
 _LOG = logging.getLogger("quorum_client")
@@ -61,14 +62,14 @@ class Consumer:
 
     async def _run(self) -> BaseException | None:
         await self._prepare()
-        tasks: list[asyncio.Task[object]] = [asyncio.create_task(self._follow_topics())]
+        tasks: list[asyncio.Task[object]] = [spawn(self._follow_topics())]
         try:
             if self._options.until_end:
-                self._ends = [asyncio.create_task(self._end_of(one)) for one in range(self._count)]
+                self._ends = [spawn(self._end_of(one)) for one in range(self._count)]
                 tasks += self._ends
                 deadline = time.monotonic() + self._client.timeout
                 await asyncio.wait(self._ends, timeout=_END_SECONDS)
-                tasks.append(asyncio.create_task(self._leave_at_end(deadline)))
+                tasks.append(spawn(self._leave_at_end(deadline)))
             error = None if self.member.is_leaving else await self._client.run_member(self.member)
         finally:
             for task in tasks:

@@ -9,6 +9,7 @@ from google.protobuf.message import Message
 from ._errors import Failure
 from ._link import Link, Method, failures
 from ._patience import Patience
+from ._tasks import spawn
 
 _LAST_LOOK_SECONDS = 0.1
 
@@ -32,7 +33,7 @@ class Duplex[Answer: Message]:
         with failures():
             if request is None:
                 self._call = link.exchange_stream(method)
-                self._writer = asyncio.create_task(self._write())
+                self._writer = spawn(self._write())
             else:
                 self._call = link.read_stream(method, request)
         link.hold()
@@ -43,7 +44,7 @@ class Duplex[Answer: Message]:
     async def has_message(self, seconds: float, due_seconds: float = 0) -> bool:
         """Waits until `receive` needs no wait. The next message is expected in `due_seconds`."""
         if self._reader is None:
-            self._reader = asyncio.create_task(self._read())
+            self._reader = spawn(self._read())
         reader = self._reader
         if not reader.done():
             async with self.link.waiting(None, due_seconds, self.patience):
@@ -79,9 +80,14 @@ class Duplex[Answer: Message]:
     async def _read(self) -> Answer | Failure | None:
         try:
             with failures():
-                message = None if self._call is None else await self._call.read()
+                if self._call is None:
+                    return None
+                message = await self._call.read()
         except Failure as failure:
             return failure
+        if message is None:
+            # gRPC gives this for a message that it could not parse.
+            return Failure("malformed response", grpc.StatusCode.INTERNAL)
         return message if isinstance(message, self._answer) else None
 
     async def _write(self) -> None:

@@ -6,20 +6,26 @@ only after a node that still serves the others has turned a feed away.
 
 import asyncio
 import itertools
+import logging
 from collections.abc import Callable, Coroutine, Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
+import grpc
+
 from ._attempts import Attempts, Kind
 from ._cursor import Cursor
 from ._duplex import Duplex
-from ._errors import Failure, QuorumError
+from ._errors import Failure, QuorumError, RefusedError
 from ._link import TAIL_MANY, Link
 from ._nodes import Nodes
 from ._patience import Patience, is_behind
 from ._stalls import Stalls
+from ._tasks import spawn
 from ._v1.log_pb2 import TailManyRequest, TailManyResponse, TailResponse
 from ._values import Event, Position
+
+_LOG = logging.getLogger("quorum_client")
 
 HEARTBEAT_SECONDS = 2
 # A stream counts as dead after this many missing heartbeats.
@@ -105,7 +111,7 @@ class Feeds:
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> None:
         """Runs the work until `close`."""
-        task = asyncio.create_task(work)
+        task = spawn(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
@@ -183,6 +189,11 @@ class Feeds:
                 self._make_due([feed])
             else:
                 self._retry([feed], failure)
+        except Exception as error:
+            # The end of this task would leave all feeds of the stream waiting permanently.
+            text = f"a message of the tail could not be applied: {error!r}"
+            _LOG.exception("%s", text)
+            self._end(feed, RefusedError(text, grpc.StatusCode.INTERNAL))
 
     def _deliver(self, feed: Feed, message: TailResponse) -> None:
         events = feed.cursor.accept(message)

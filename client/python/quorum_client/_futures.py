@@ -2,12 +2,15 @@
 
 import asyncio
 import concurrent.futures
-from collections.abc import Generator
+import logging
+from collections.abc import Callable, Generator
 from typing import Any, TypeAlias
 
 from ._values import Committed
 
 AnyFuture: TypeAlias = asyncio.Future[Any] | concurrent.futures.Future[Any]
+
+_LOG = logging.getLogger("quorum_client")
 
 
 class _Noted:
@@ -21,6 +24,14 @@ class _Noted:
         if (keeper := self._keeper) is not None:
             keeper.append(self)
             self._keeper = None
+
+
+def _decide[Outcome](setter: Callable[[Outcome], None], outcome: Outcome) -> None:
+    """A callback that calls `sys.exit` must not keep the rest of its batch from its outcome."""
+    try:
+        setter(outcome)
+    except (SystemExit, KeyboardInterrupt):
+        _LOG.exception("a callback cannot end the program from the client's thread")
 
 
 class SendFuture(_Noted, concurrent.futures.Future[Committed]):
@@ -37,6 +48,12 @@ class SendFuture(_Noted, concurrent.futures.Future[Committed]):
         self._heard = True
         self._keep()
         super().add_done_callback(fn)
+
+    def set_result(self, result: Committed) -> None:
+        _decide(super().set_result, result)
+
+    def set_exception(self, exception: BaseException | None) -> None:
+        _decide(super().set_exception, exception)
 
     def cancel(self) -> bool:
         self._keep()

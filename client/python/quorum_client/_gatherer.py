@@ -21,6 +21,7 @@ from ._errors import Failure
 from ._link import APPEND_BATCH, APPEND_STREAM, Link, failures
 from ._nodes import Nodes, Place
 from ._patience import REQUEST_BYTES_SMALL
+from ._tasks import spawn
 from ._v1.log_pb2 import AppendBatchRequest, AppendBatchResponse
 
 Commit: TypeAlias = AppendBatchResponse.Committed
@@ -251,7 +252,7 @@ class _Queue:
         self._woken.set()
         if len(self._busy) == len(self.workers) < _STREAMS_MAX:
             self._link.hold()
-            self.workers.add(worker := asyncio.create_task(self._work()))
+            self.workers.add(worker := spawn(self._work()))
             worker.add_done_callback(lambda _: self._link.release())
 
     def _uncount(self, stream: _Stream) -> None:

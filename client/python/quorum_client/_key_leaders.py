@@ -10,7 +10,7 @@ from ._attempts import ATTEMPT_SECONDS, Attempts, Kind
 from ._errors import Failure
 from ._link import DESCRIBE_TOPIC
 from ._nodes import Nodes
-from ._partitioner import Partitioner
+from ._partitioner import Partitioner, described
 from ._v1.admin_pb2 import DescribeTopicRequest
 
 # Both lie between two descriptions, so that rare calls cause no others.
@@ -44,12 +44,10 @@ class KeyLeaders:
         request = DescribeTopicRequest(name=self.topic)
         attempts = Attempts(Kind.READ, ATTEMPT_SECONDS)
         try:
-            topic = await self._nodes.attempt(
-                DESCRIBE_TOPIC, request, attempts, lambda answer: answer.topic
-            )
+            topic = await self._nodes.attempt(DESCRIBE_TOPIC, request, attempts, described)
         except Failure:
             self._by_partition, self._not_before = {}, time.monotonic() + _FAILED_INTERVAL_SECONDS
             return
-        self._partitioner = Partitioner.of(max(topic.partition_count, 1), topic.config)
+        self._partitioner = Partitioner.of(topic.partition_count, topic.config)
         self._by_partition = {one.partition: one.leader_id for one in topic.partitions}
         self._not_before = time.monotonic() + _INTERVAL_SECONDS

@@ -5,7 +5,7 @@ import time
 from ._attempts import Attempts, Kind
 from ._link import DESCRIBE_TOPIC, GET
 from ._nodes import Nodes
-from ._partitioner import Partitioner, note_hashed
+from ._partitioner import Partitioner, described, note_hashed
 from ._v1 import admin_pb2, log_pb2
 from ._values import Data, KeyState, Position, check_flag, check_partition, check_text, to_bytes
 
@@ -21,16 +21,16 @@ async def get(
     deadline = time.monotonic() + timeout
     partitioner = None
     if partition is None:
-        described = await nodes.call(
+        found = await nodes.call(
             DESCRIBE_TOPIC,
             admin_pb2.DescribeTopicRequest(name=topic),
             Attempts(Kind.READ, timeout, deadline),
-            lambda answer: answer.topic,
+            described,
         )
-        partitioner = Partitioner.of(described.partition_count, described.config)
+        partitioner = Partitioner.of(found.partition_count, found.config)
         partition = partitioner.partition_of(request.binary_key)
         # The number of partitions is valid only for this id.
-        request.topic_id = described.topic_id
+        request.topic_id = found.topic_id
     request.partition = check_partition(partition)
     attempts = Attempts(Kind.READ, timeout, deadline, large_response=True)
     state = await nodes.call(GET, request, attempts, lambda answer: _state_of(request, answer))

@@ -36,6 +36,7 @@ from ._gatherer import Batch, Commit, Gatherer
 from ._link import INIT_PRODUCER
 from ._nodes import Nodes
 from ._stalls import Stalls
+from ._tasks import spawn
 from ._v1 import log_pb2
 from ._values import Committed
 from ._window import Flight, Window
@@ -143,8 +144,8 @@ class Lane:
 
     def add(self, append: Queued) -> None:
         self.added += append.calls
-        if not append.awaited:
-            self.last_send = self.added
+        if append.scope is not None:
+            self.last_send = append.scope.ends[self] = self.added
         self._undecided_bytes += append.size
         self._queue.append(append)
         if self._window.flights:
@@ -152,7 +153,7 @@ class Lane:
         elif self._end is not None:
             self._refuse_queue(self._end)
         elif self._task is None:
-            self._task = asyncio.create_task(self._run())
+            self._task = spawn(self._run())
 
     def close(self, cause: RefusedError) -> list[asyncio.Task[None]]:
         """Decides all appends at once. Cancels the lane's task, and returns it."""

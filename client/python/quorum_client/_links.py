@@ -21,6 +21,7 @@ from ._errors import Failure
 from ._identity import Identity
 from ._link import SILENCE_SECONDS, Link
 from ._names import Seed, is_name, seeds_of
+from ._tasks import spawn
 from ._v1.admin_pb2 import DescribeClusterResponse
 from ._values import naming
 
@@ -126,7 +127,7 @@ class Links:
             await asyncio.sleep(0.05)
 
     def spawn[Result](self, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
-        task = asyncio.create_task(work)
+        task = spawn(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task

@@ -34,6 +34,7 @@ from ._errors import (
 from ._kv import KVCore
 from ._kv_values import Condition, Entry, Put, check_ttl
 from ._link import TXN
+from ._tasks import spawn
 from ._turns import Turn
 from ._v1.key_pb2 import TxnRequest
 from ._values import Data, check_flag, check_text, check_wait, to_bytes
@@ -145,7 +146,7 @@ class LockCore:
         finally:
             turn.end()
         self._kv.adopt(self)
-        self._renewer = asyncio.create_task(self._keep())
+        self._renewer = spawn(self._keep())
         return grant
 
     def request(
@@ -180,7 +181,7 @@ class LockCore:
             self.stop()
         self._end()
         # A cancellation of this wait does not reach the task.
-        _Cleanup(self._kv, deletion := asyncio.create_task(self._delete()))
+        _Cleanup(self._kv, deletion := spawn(self._delete()))
         await asyncio.wait([deletion], timeout=None if self._renewer else _CLEANUP_WAIT_SECONDS)
 
     async def _delete(self) -> None:
@@ -232,7 +233,7 @@ class LockCore:
             seconds = max(self._give_up_at - time.monotonic(), _PAUSE_SECONDS_MAX)
 
     async def _shield(self, attempts: Attempts) -> Entry:
-        self._attempt = asyncio.create_task(self._try_to_acquire(attempts))
+        self._attempt = spawn(self._try_to_acquire(attempts))
         await asyncio.wait([self._attempt])
         return self._attempt.result()
 

@@ -37,6 +37,7 @@ from ._session import Session
 from ._shard import Lease, ShardCore
 from ._shard_txn import Txns
 from ._stalls import Stalls, Unowned
+from ._tasks import spawn
 from ._v1.lead_pb2 import Holding, LeadRequest, LeadResponse
 from ._values import OnError, Position, TableState, check_flag, check_text, check_timeout
 
@@ -147,7 +148,7 @@ class Member:
     async def run(self) -> BaseException | None:
         """Returns the error that has ended the member, after all its functions have returned. A
         cancellation makes it leave, and a second one stops it at once."""
-        session = asyncio.create_task(self._run_session())
+        session = spawn(self._run_session())
         try:
             try:
                 await self._leaving.wait()
@@ -350,7 +351,7 @@ class Member:
         txns = Txns(self._committers[partition], topic, self._topic_id, grant, self._append_timeout)
         shard = ShardCore(txns, replica, self._lease, barrier, self._timeout, self._make_producer)
         self._shards[partition] = shard
-        self._tasks.add(task := asyncio.create_task(self._own(shard)))
+        self._tasks.add(task := spawn(self._own(shard)))
         task.add_done_callback(self._tasks.discard)
 
     def _make_producer(self, shard: ShardCore) -> ProducerCore:
@@ -400,7 +401,7 @@ class Member:
 
     async def _call(self, shard: ShardCore) -> None:
         partition = shard.grant.partition
-        work = shard.work = self._calls[partition] = asyncio.create_task(self._work(shard))
+        work = shard.work = self._calls[partition] = spawn(self._work(shard))
         # The next grant waits for this call, and must find its pause. So this comes first.
         work.add_done_callback(lambda _: self._on_returned(shard, work))
         await shard.wait(work)
@@ -452,7 +453,7 @@ class Member:
         try:
             if self._options.on_error is not None:
                 self._options.on_error(partition, error)
-        except Exception as bug:
+        except BaseException as bug:
             self._fail(partition, bug, may_restart=False)
 
     def _release(self, shard: ShardCore) -> None:

@@ -9,8 +9,9 @@ import contextlib
 import logging
 import threading
 import time
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from dataclasses import dataclass, field
+from typing import Any
 
 import grpc
 
@@ -25,6 +26,7 @@ from ._groups import format_position, parse_position
 from ._member import Member
 from ._pace import BatchLimit
 from ._shard import ShardCore
+from ._tasks import spawn
 from ._values import NewRecord, Position, Record
 
 _LOG = logging.getLogger("quorum_client")
@@ -129,10 +131,10 @@ class PartitionConsumer:
                 return await backlog.take(limit)
         return None
 
-    async def _despite_revoke(self, work: Awaitable[None]) -> None:
+    async def _despite_revoke(self, work: Coroutine[Any, Any, None]) -> None:
         """A revoke cancels the caller, but only a loss cancels the work. So a planned move repeats
         no record."""
-        shard, task = self._shard, asyncio.ensure_future(work)
+        shard, task = self._shard, spawn(work)
 
         def cancel(unused: object) -> None:
             task.cancel()

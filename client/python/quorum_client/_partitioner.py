@@ -5,6 +5,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Self
 
+import grpc
+
+from ._errors import Failure
+from ._v1.admin_pb2 import DescribeTopicResponse, TopicDescription
 from ._values import Data, KeyState, check_int, to_bytes
 
 _SEED = 0x9747B28C
@@ -43,6 +47,13 @@ def first_component(key: bytes) -> bytes:
     """The key up to, but without, the first / after its first byte."""
     end = key.find(b"/", 1)
     return key if end < 0 else key[:end]
+
+
+def described(answer: DescribeTopicResponse) -> TopicDescription:
+    """Unpacks an answer for a caller that divides by the number of partitions."""
+    if not answer.topic.partition_count:
+        raise Failure("malformed response: no partitions", grpc.StatusCode.INTERNAL)
+    return answer.topic
 
 
 @dataclass(frozen=True, slots=True)

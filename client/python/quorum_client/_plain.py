@@ -23,6 +23,7 @@ from ._plain_producer import Producer
 from ._producer import BATCH_BYTES, BUFFER_BYTES
 from ._reader import Reader, TailBase
 from ._rows import TABLE_BYTES, TableView
+from ._scope import keeping_exception
 from ._table import TableCore
 from ._tail_many import ManyCore, Starts, TailManyBase
 from ._thread import LoopThread
@@ -90,6 +91,9 @@ class Client:
         self._core = core
         self._thread = thread
         atexit.register(self._at_exit)
+        # Python does not call an exit handler that another one has registered.
+        main = threading.main_thread()
+        thread.exiting |= threading.current_thread() is main and not main.is_alive()
 
     def create_topic(
         self,
@@ -411,9 +415,12 @@ class Client:
         self._thread.run(self._core.end_block(kind))
 
     def _at_exit(self) -> None:
-        """A program that forgets to close its client must not lose its last appends."""
+        """A program that forgets to close its client must not lose its last sends. The client
+        stays open, because the exit handlers that were registered before it run later."""
         if os.getpid() == self._thread.pid:
-            self.__exit__(getattr(sys, "last_type", None), None, None)
+            self._thread.exiting = True
+            with keeping_exception(getattr(sys, "last_type", None)):
+                self._thread.run(self._core.flush(check=True, only_sends=True))
 
 
 def _poll[Result](

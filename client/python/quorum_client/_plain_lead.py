@@ -119,10 +119,12 @@ class Shard(ShardBase):
         refused, so the log has no gap. The member logs the error, calls `on_error`, and starts the
         shard again after a pause. A partition that is asked back moves only after its sends have
         their outcomes."""
-        self._thread.check_process()
+        self._thread.check_may_send()
         future = SendFuture()
         if waiting := self._core.send(records, future):
             self._thread.run(self._core.producer.admit(waiting))
+        if self._thread.exiting:
+            future.result()
         return future
 
     def flush(self) -> None:
@@ -182,7 +184,7 @@ def lead(
 
 
 def check_stop(stop: threading.Event | None) -> None:
-    if stop and not hasattr(stop, "is_set"):
+    if stop is not None and not hasattr(stop, "is_set"):
         raise TypeError(f"stop must be a threading.Event, not {type(stop).__name__}")
 
 

@@ -9,26 +9,17 @@ from ._append import Append
 from ._client import ClientCore
 from ._futures import SendFuture
 from ._producer import ProducerCore
+from ._scope import ScopeCore, keeping_exception
 from ._thread import LoopThread
 from ._values import Committed, Data, Headers, KeyState, NewRecord
 
 
-class Producer:
-    """Appends each record once, through failovers. Any thread may use it.
+class _Sender:
+    """The ways to append that a producer and its scopes share."""
 
-    The appends to a partition get into the log in the order of their calls. A producer without a
-    name goes on after a failed append. One with a name ends on a partition after a failed `send`,
-    so that nothing behind it commits, and also when it is fenced or an outcome is unknown. A
-    refusal that a call raises itself ends nothing, so use `append` for what may fail. No producer
-    appends to a topic that was replaced under it.
-
-    A producer without a name has up to five batches of a partition in flight, and one with a name
-    has one. An outage that outlasts the timeout can leave so many batches with unknown outcomes.
-    """
-
-    def __init__(self, client: ClientCore, core: ProducerCore, thread: LoopThread) -> None:
-        self._client = client
+    def __init__(self, core: ProducerCore, scope: ScopeCore, thread: LoopThread) -> None:
         self._core = core
+        self._scope = scope
         self._thread = thread
 
     def send(
@@ -45,7 +36,8 @@ class Producer:
         """Begins an append, and returns the future of its outcome. Waits while the buffer is full.
 
         If the producer has no name, the future can be cancelled until the record is sent. Its
-        callbacks run in the client's thread, and must not block.
+        callbacks run in the client's thread, and must not block. In an exit handler that runs after
+        the client's own, the call waits for the outcome, and raises a failure.
 
         Args:
             value: None is a tombstone, which deletes the key.
@@ -58,12 +50,15 @@ class Producer:
         Raises:
             RefusedError: The producer has not taken the append, for example for lack of room.
         """
-        self._thread.check_process()
+        self._thread.check_may_send()
         future = SendFuture()
         if waiting := self._core.send(
-            topic, partition, key, value, headers, timestamp_ms, expected_offset, future
+            topic, partition, key, value, headers, timestamp_ms, expected_offset, future,
+            self._scope,
         ):
             self._thread.run(self._core.admit(waiting))
+        if self._thread.exiting:
+            future.result()
         return future
 
     def append(
@@ -117,17 +112,56 @@ class Producer:
         committed: Committed = self._await(self._core.prepare_update(state, value, also, Future()))
         return committed
 
+    def _wait(
+        self, topic: str, partition: int | None, records: list[NewRecord] | None, offset: int | None
+    ) -> Any:
+        return self._await(self._core.prepare(topic, partition, records, offset, Future()))
+
+    def _await(self, append: Append) -> Any:
+        self._thread.check_may_wait()
+        try:
+            if not self._core.offer(append):
+                self._thread.run(self._core.admit(append))
+            return append.future.result()
+        finally:
+            append.future.cancel()
+
+
+class Producer(_Sender):
+    """Appends each record once, through failovers. Any thread may use it.
+
+    The appends to a partition get into the log in the order of their calls. A producer without a
+    name goes on after a failed append. One with a name ends on a partition after a failed `send`,
+    so that nothing behind it commits, and also when it is fenced or an outcome is unknown. A
+    refusal that a call raises itself ends nothing, so use `append` for what may fail. No producer
+    appends to a topic that was replaced under it.
+
+    A producer without a name has up to five batches of a partition in flight, and one with a name
+    has one. An outage that outlasts the timeout can leave so many batches with unknown outcomes.
+    """
+
+    def __init__(self, client: ClientCore, core: ProducerCore, thread: LoopThread) -> None:
+        super().__init__(core, core.own_scope, thread)
+        self._client = client
+
     def init(self, topic: str, partition: int) -> None:
         """Fences the earlier producers of the name now. Their appends that are not in the log yet
         never get there, so read the log after this call."""
         self._wait(topic, partition, None, None)
 
+    def scope(self) -> Scope:
+        """Returns a view of this producer whose flush covers only the view's own sends."""
+        return Scope(self._core, ScopeCore(), self._thread)
+
     def flush(self, *, check: bool = True) -> None:
         """Waits for the outcomes of all earlier appends.
 
-        If a `send` has failed since the last flush, this raises its error, so that no record is
-        lost silently. Pass `check=False` if you look at each future yourself. A failure is also
-        logged if, within a second, no flush reports it and the program does not read its future.
+        Once a `send` has failed, every flush and close raises its error, so that no caller takes
+        another's failure away. To go on after a failure, send through a `scope`. A failed send of a
+        scope counts here only until a flush of that scope has reported it.
+
+        Pass `check=False` if you look at each future yourself. A failure is also logged if, within
+        a second, no flush reports it and the program does not read its future.
         """
         self._thread.run(self._core.flush(check))
 
@@ -151,16 +185,28 @@ class Producer:
     ) -> None:
         self._thread.run(self._client.end_block(kind, self._core))
 
-    def _wait(
-        self, topic: str, partition: int | None, records: list[NewRecord] | None, offset: int | None
-    ) -> Any:
-        return self._await(self._core.prepare(topic, partition, records, offset, Future(), True))
 
-    def _await(self, append: Append) -> Any:
-        self._thread.check_may_wait()
-        try:
-            if not self._core.offer(append):
-                self._thread.run(self._core.admit(append))
-            return append.future.result()
-        finally:
-            append.future.cancel()
+class Scope(_Sender):
+    """A view of a producer, from `Producer.scope`. Any thread may use it.
+
+    Its sends share the producer's batches, order and buffer, so a scope costs almost nothing.
+    Handlers that share a producer take a new scope for each batch. A `with` block flushes it. If
+    the block ends with another exception, a failed send is logged instead.
+    """
+
+    def flush(self, *, check: bool = True) -> None:
+        """Waits for the scope's earlier sends. Once one has failed, every flush raises its error.
+
+        Pass `check=False` if you look at each future yourself. The producer's flush and close then
+        do not report these failures either.
+        """
+        self._thread.run(self._core.flush_scope(self._scope, check))
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: object, traceback: TracebackType | None
+    ) -> None:
+        with keeping_exception(kind):
+            self.flush()

@@ -3,6 +3,7 @@
 import asyncio
 import collections
 import copy
+import functools
 import logging
 import random
 import threading
@@ -14,14 +15,15 @@ import grpc
 
 from ._append import Append, Queued, Run
 from ._attempts import Attempts, Kind
-from ._errors import QuorumError, RefusedError, UnknownOutcomeError, closed, invalid
+from ._errors import QuorumError, RefusedError, closed, invalid
 from ._futures import AnyFuture, AnySendFuture
 from ._gatherer import Gatherer
 from ._lane import Granted, Lane, Shared
 from ._link import DESCRIBE_TOPIC
 from ._nodes import Nodes
-from ._partitioner import Partitioner, hashed_by
+from ._partitioner import Partitioner, described, hashed_by
 from ._records import encode
+from ._scope import ScopeCore, graver
 from ._stalls import Stalls
 from ._unheard import Unheard
 from ._v1 import admin_pb2
@@ -154,7 +156,12 @@ class ProducerCore:
         )
         self._run_bytes_max = min(_RUN_BYTES_MAX, batch_bytes_max)
         self._lanes: dict[tuple[str, int], Lane] = {}
-        self._failure: QuorumError | None = None
+        # The sends that belong to no scope of the program.
+        self.own_scope = ScopeCore()
+        # The scopes with a failure that no flush of theirs has reported.
+        self._unreported: dict[ScopeCore, QuorumError] = {}
+        # True once the program has called `close` or `abort` of this producer.
+        self.dismissed = False
         self._unheard = Unheard(loop)
         self._stopped = False
         self._changed = asyncio.Event()
@@ -182,6 +189,7 @@ class ProducerCore:
         timestamp_ms: int | None,
         expected_offset: int | None,
         future: AnySendFuture,
+        scope: ScopeCore,
     ) -> Append | None:
         """Takes a send of one record if that needs no wait. Otherwise `admit` the result."""
         if key is not None and type(key) is not bytes:
@@ -190,9 +198,9 @@ class ProducerCore:
         # Only a new run checks its topic and partition, and True or 1.0 would find the run of 1.
         is_plain = type(topic) is str and (partition is None or type(partition) is int)
         if is_plain and expected_offset is None and len(record) <= self._run_bytes_max:
-            if self._join_run(topic, partition, key, record, future):
+            if self._join_run(topic, partition, key, record, future, scope):
                 return None
-        append = self._append_of(topic, partition, key, [record], expected_offset, future, False)
+        append = self._append_of(topic, partition, key, [record], expected_offset, future, scope)
         return None if self.offer(append) else append
 
     def prepare(
@@ -202,15 +210,16 @@ class ProducerCore:
         records: Iterable[NewRecord] | None,
         expected_offset: int | None,
         future: AnyFuture,
-        awaited: bool,
+        scope: ScopeCore | None = None,
     ) -> Append:
-        """Checks and encodes an append. Without `records`, it only asks for the producer's id."""
+        """Checks and encodes an append, which is a send if it has a `scope`. Without `records`, it
+        only asks for the producer's id."""
         given = list(records or ())
         if records is not None and not given:
             raise ValueError("an append needs at least one record")
         encoded = [encode(_key_of(one), one.value, one.headers, one.timestamp_ms) for one in given]
         key = _key_of(given[0]) if given else None
-        return self._append_of(topic, partition, key, encoded, expected_offset, future, awaited)
+        return self._append_of(topic, partition, key, encoded, expected_offset, future, scope)
 
     def prepare_update(
         self, state: KeyState, value: Data | None, also: Iterable[NewRecord], future: AnyFuture
@@ -219,7 +228,7 @@ class ProducerCore:
         check_type("state", state, KeyState)
         read_at = check_position("the position of state", state.position)
         records = [NewRecord(value, to_bytes("the key of state", state.key)), *also]
-        append = self.prepare(state.topic, state.partition, records, read_at.offset, future, True)
+        append = self.prepare(state.topic, state.partition, records, read_at.offset, future)
         _check_also(state, records[1:])
         append.read_at = read_at
         return append
@@ -277,23 +286,40 @@ class ProducerCore:
             else:
                 self._leave(waiter)
 
-    async def await_outcomes(self, only_sends: bool = False) -> None:
-        """Waits for the earlier appends, and leaves their failure to the next `flush`."""
+    async def await_outcomes(
+        self, only_sends: bool = False, scope: ScopeCore | None = None
+    ) -> None:
+        """Waits for the earlier appends, or for the earlier sends of one scope."""
         distributions = self._distributions
         while self._taken and self._distributions == distributions:
             await asyncio.sleep(0)
         self._distribute()
-        ends = {one: one.last_send if only_sends else one.added for one in self._lanes.values()}
+        if scope is None:
+            ends = {one: one.last_send if only_sends else one.added for one in self._lanes.values()}
+        else:
+            ends = dict(scope.ends)
         for lane, end in ends.items():
             while lane.decided < end:
                 await self._changed.wait()
 
     async def flush(self, check: bool, only_sends: bool = False) -> None:
         await self.await_outcomes(only_sends)
-        failure, self._failure = self._failure, None
+        # The callbacks of asyncio's futures are scheduled behind the end of that wait.
+        await asyncio.sleep(0)
         self._unheard.clear()
-        if check and failure is not None:
-            raise copy.copy(failure)
+        if check and self._unreported:
+            raise copy.copy(functools.reduce(graver, self._unreported.values()))
+
+    async def flush_scope(self, scope: ScopeCore, check: bool) -> None:
+        await self.await_outcomes(scope=scope)
+        await asyncio.sleep(0)
+        if self._unreported.pop(scope, None) is not None:
+            self._unheard.forget(scope)
+        if check and scope.failure is not None:
+            raise copy.copy(scope.failure)
+
+    def has_open_appends(self) -> bool:
+        return self._held_bytes > 0
 
     def next_offset(self, topic: str, partition: int) -> int:
         """The offset behind the last committed record, or 0."""
@@ -303,13 +329,10 @@ class ProducerCore:
     def stalls(self) -> Stalls:
         return {key: text for lane in self._lanes.values() for key, text in lane.stalls().items()}
 
-    async def drain(self, check: bool, only_sends: bool) -> None:
-        """Refuses further appends, and waits for the others."""
-        if not self._stopped:
-            with self._lock:
-                self._closed = self._closed or closed("producer")
-            self._unheard.clear()
-            await self.flush(check, only_sends)
+    def refuse_further(self) -> None:
+        with self._lock:
+            self._closed = self._closed or closed("producer")
+        self._unheard.clear()
 
     def stop(self, cause: RefusedError | None = None) -> list[asyncio.Task[None]]:
         """Decides all appends at once. Returns the tasks that are about to end."""
@@ -331,7 +354,7 @@ class ProducerCore:
         records: list[bytes],
         expected_offset: int | None,
         future: AnyFuture,
-        awaited: bool,
+        scope: ScopeCore | None,
     ) -> Append:
         check_text("topic", topic)
         if partition is not None:
@@ -345,9 +368,9 @@ class ProducerCore:
         check_request_size("append", size := sum(map(len, records)))
         deadline = time.monotonic() + self._shared.timeout
         append = Append(
-            topic, partition, key, records, size, expected_offset, deadline, future, awaited
+            topic, partition, key, records, size, expected_offset, deadline, future, scope
         )
-        if self._shared.name is not None and not awaited:
+        if self._shared.name is not None and scope is not None:
             append.irrevocable = append.claim()
         return append
 
@@ -358,6 +381,7 @@ class ProducerCore:
         key: bytes | None,
         record: bytes,
         future: AnySendFuture,
+        scope: ScopeCore,
     ) -> bool:
         """Like `offer`, but the send joins the partition's last run, or begins the next."""
         size = len(record)
@@ -369,19 +393,22 @@ class ProducerCore:
                 if topic not in self._partitions:
                     return False
                 partition = self._partitions[topic].choose(key, size)
-            run, now = self._runs.get((topic, partition)), time.monotonic()
-            if run is not None and run.size + size <= self._run_bytes_max and now < run.open_until:
+            run = self._runs.get((topic, partition))
+            if (run is not None and run.scope is scope and run.size + size <= self._run_bytes_max
+                    and time.monotonic() < run.open_until):
                 run.add(record, future)
             else:
-                self._begin_run(topic, partition, record, future)
+                self._begin_run(topic, partition, record, future, scope)
             self._held_bytes += memory
         return True
 
-    def _begin_run(self, topic: str, partition: int, record: bytes, future: AnySendFuture) -> None:
+    def _begin_run(
+        self, topic: str, partition: int, record: bytes, future: AnySendFuture, scope: ScopeCore
+    ) -> None:
         place = check_text("topic", topic), check_partition(partition)
         now, timeout = time.monotonic(), self._shared.timeout
         irrevocable = self._shared.name is not None
-        run = Run(topic, now + timeout, now + _RUN_TIMEOUT_SHARE * timeout, irrevocable)
+        run = Run(topic, scope, now + timeout, now + _RUN_TIMEOUT_SHARE * timeout, irrevocable)
         run.add(record, future)
         # In this order, no later send can join the wrong run after Ctrl-C.
         self._runs.pop(place, None)
@@ -432,9 +459,7 @@ class ProducerCore:
     async def _describe(self, append: Append) -> None:
         request = admin_pb2.DescribeTopicRequest(name=append.topic)
         attempts = Attempts(Kind.READ, self._shared.timeout, append.deadline)
-        topic = await self._shared.nodes.call(
-            DESCRIBE_TOPIC, request, attempts, lambda answer: answer.topic
-        )
+        topic = await self._shared.nodes.call(DESCRIBE_TOPIC, request, attempts, described)
         # The number of partitions is valid only for this id.
         self._shared.topic_ids.setdefault(append.topic, topic.topic_id)
         partitioner = Partitioner.of(topic.partition_count, topic.config)
@@ -462,14 +487,11 @@ class ProducerCore:
         self._notify_all()
 
     def _on_failed(self, appends: Sequence[Append], error: QuorumError) -> None:
-        if not all(append.awaited for append in appends):
-            # A refusal must not hide that another append may be in the log.
-            graver = isinstance(error, UnknownOutcomeError)
-            if self._failure is None or (graver and isinstance(self._failure, RefusedError)):
-                self._failure = error
-            # A member logs for its shards, and a program that ends its producer knows the result.
-            if self._shared.granted is None and not self._closed:
-                self._unheard.add((append for append in appends if not append.awaited), error)
+        for scope in {append.scope for append in appends if append.scope is not None}:
+            self._unreported[scope] = scope.failure = graver(scope.failure, error)
+        # A member logs for its shards, and a program that ends its producer knows the result.
+        if self._shared.granted is None and not self._closed:
+            self._unheard.add((append for append in appends if not append.awaited), error)
 
     def _notify_all(self) -> None:
         self._changed.set()

@@ -13,6 +13,7 @@ from ._errors import Failure, QuorumError, RecordsGoneError
 from ._link import TAIL, Link, failures
 from ._nodes import Nodes
 from ._patience import Patience, is_behind
+from ._tasks import spawn
 from ._v1.log_pb2 import TailResponse
 from ._values import Event, Position, Record, Reset, SnapshotPiece
 
@@ -62,7 +63,7 @@ class Reader(Inbox):
         if self.ended:
             return
         if self._task is None or self._task.done():
-            self._task = asyncio.create_task(self._read())
+            self._task = spawn(self._read())
         task = self._task
         await asyncio.wait([task], timeout=seconds)
         if task.done() and not task.cancelled():

@@ -19,6 +19,7 @@ from ._values import (
     TableState,
     check_int,
     check_position,
+    check_type,
     naming,
     to_bytes,
 )
@@ -33,16 +34,13 @@ def check_bytes_max(name: str, bytes_max: int) -> int:
 
 
 def _load(saved: TableState) -> tuple[dict[bytes, bytes], Position]:
-    """Takes any object with the members of a TableState, such as a named tuple."""
-    if not hasattr(saved, "rows") or not hasattr(saved, "position"):
-        raise TypeError(f"saved must be a TableState, not {type(saved).__name__}")
+    check_type("saved", saved, TableState)
     with naming("saved.rows"):
         rows = dict(saved.rows)
     # JSON would return text, and no record would ever match such a key.
     if any(isinstance(key, str) for key in rows):
         raise TypeError("the keys of saved.rows must be bytes, not str")
-    position = Position(saved.position) if isinstance(saved.position, int) else saved.position
-    return rows, check_position("saved.position", position)
+    return rows, check_position("saved.position", saved.position)
 
 
 def row_bytes(key: bytes, value: bytes | None) -> int:

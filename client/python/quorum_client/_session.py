@@ -13,6 +13,7 @@ from ._duplex import Duplex
 from ._errors import Failure
 from ._link import LEAD, Link
 from ._nodes import Nodes
+from ._tasks import spawn
 from ._v1.lead_pb2 import LeadRequest, LeadResponse
 
 # The lease ends this early, for clocks that run at different rates.
@@ -140,7 +141,7 @@ class Session:
                 await asyncio.sleep(interval)
 
         self._joined = stream
-        heart = asyncio.create_task(beat())
+        heart = spawn(beat())
         try:
             self._listener.on_message(first)
             heard_at = time.monotonic()

@@ -181,7 +181,7 @@ class ShardCore:
         `ends_by_cancel`: a revoke cancels the caller."""
         future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
         partition = self.grant.partition
-        append = self.producer.prepare(self.topic, partition, records, None, future, awaited=True)
+        append = self.producer.prepare(self.topic, partition, records, None, future)
         if self.lost.is_set():
             # Delivers the cancellation to a function that would repeat this call in a tight loop.
             await asyncio.sleep(0)
@@ -220,12 +220,13 @@ class ShardCore:
     def send(self, records: Sequence[NewRecord], future: AnySendFuture) -> Append | None:
         """As `ProducerCore.send`. Any thread may call this."""
         self._has_sent = True
-        topic, partition = self.topic, self.grant.partition
+        topic, partition, scope = self.topic, self.grant.partition, self.producer.own_scope
         if len(records) == 1 and isinstance(one := records[0], NewRecord):
             return self.producer.send(
-                topic, partition, one.key, one.value, one.headers, one.timestamp_ms, None, future
+                topic, partition, one.key, one.value, one.headers, one.timestamp_ms, None, future,
+                scope,
             )
-        append = self.producer.prepare(topic, partition, records, None, future, awaited=False)
+        append = self.producer.prepare(topic, partition, records, None, future, scope)
         return None if self.producer.offer(append) else append
 
     async def flush(self) -> None:
@@ -239,11 +240,11 @@ class ShardCore:
         if self._has_sent:
             await self.producer.await_outcomes()
 
-    async def drain_sends(self, check: bool, seconds: float) -> None:
-        """Flushes for a client that closes. It needs a limit, because a send may have none."""
+    async def flush_sends(self, check: bool, seconds: float) -> None:
+        """Flushes for a client that ends. It needs a limit, because a send may have none."""
         try:
             async with asyncio.timeout(seconds):
-                await self.producer.drain(check, only_sends=True)
+                await self.producer.flush(check, only_sends=True)
         except TimeoutError:
             self.lose("its client has closed")
             await self.producer.flush(check)

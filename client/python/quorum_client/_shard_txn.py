@@ -8,6 +8,7 @@ from ._attempts import Attempts, Kind
 from ._commit import Committer
 from ._errors import QuorumError, RefusedError
 from ._kv_values import Condition, Entry, Put, encode_txn
+from ._tasks import spawn
 from ._v1.key_pb2 import TxnRequest
 from ._v1.lead_pb2 import LeadResponse
 from ._values import Committed, Data, NewRecord, check_type, to_bytes
@@ -81,7 +82,7 @@ class Txns:
     def begin(self, request: TxnRequest) -> Write:
         # A member outlasts an unknown signing key, so the writes of its shards do too.
         attempts = Attempts(Kind.IDEMPOTENT, self.timeout, worked=True)
-        task = asyncio.create_task(self.committer.write(request, attempts))
+        task = spawn(self.committer.write(request, attempts))
         return Write(request, attempts, task)
 
     def committed(self, entries: list[Entry]) -> Committed:

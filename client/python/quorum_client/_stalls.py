@@ -7,6 +7,8 @@ from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass, field
 from typing import TypeAlias
 
+from ._tasks import spawn
+
 # All that waits now, with its partition and its cause. A key stays the same while the wait lasts.
 Stalls: TypeAlias = dict[Hashable, str]
 
@@ -54,7 +56,7 @@ def warning_of_stalls(name: str, find: Callable[[], Stalls]) -> Iterator[None]:
             await asyncio.sleep(LOOK_SECONDS)
             notices.look(find())
 
-    task = asyncio.create_task(watch())
+    task = spawn(watch())
     try:
         yield
     finally:

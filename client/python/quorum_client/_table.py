@@ -14,6 +14,7 @@ from ._link import Overdue
 from ._nodes import Nodes
 from ._reader import Reader
 from ._rows import Rows
+from ._tasks import spawn
 from ._values import Committed, Position, check_timeout
 
 # A table leaves a dead stream after three of these.
@@ -45,7 +46,7 @@ class TableCore:
 
     async def open(self, timeout: float) -> None:
         if self._task is None:
-            self._task = asyncio.create_task(self._follow())
+            self._task = spawn(self._follow())
         await self.sync(timeout)
 
     def stop(self, error: QuorumError | None = None) -> list[asyncio.Task[None]]:

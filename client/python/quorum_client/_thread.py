@@ -4,12 +4,15 @@ All plain clients of a process share it, because the event loops of grpc.aio dis
 """
 
 import asyncio
+import logging
 import os
 import threading
 from collections.abc import AsyncIterator, Coroutine, Iterator
 from typing import Any
 
 from ._fork import check_process
+
+_LOG = logging.getLogger("quorum_client")
 
 
 def _report(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
@@ -34,14 +37,27 @@ class LoopThread:
         self.loop = asyncio.new_event_loop()
         self.loop.set_exception_handler(_report)
         self.pid = os.getpid()
-        self._thread = threading.Thread(target=self.loop.run_forever, name="quorum", daemon=True)
+        # True once no later flush is certain, because the program runs its exit handlers.
+        self.exiting = False
+        self._thread = threading.Thread(target=self._serve, name="quorum", daemon=True)
         self._thread.start()
 
-    def check_process(self) -> None:
-        check_process(self.pid)
+    def _serve(self) -> None:
+        while True:
+            try:
+                self.loop.run_forever()
+            except (SystemExit, KeyboardInterrupt):
+                # The end of this thread would hang every call of every client.
+                _LOG.exception("a callback cannot end the program from the client's thread")
+
+    def check_may_send(self) -> None:
+        if self.exiting:
+            self.check_may_wait()
+        else:
+            check_process(self.pid)
 
     def check_may_wait(self) -> None:
-        self.check_process()
+        check_process(self.pid)
         if threading.current_thread() is self._thread:
             raise RuntimeError(
                 "a callback must not wait for the client, because it runs in the client's thread; "

@@ -209,9 +209,7 @@ def check_flag(name: str, flag: bool) -> bool:
 
 
 def items_of[Key, Value](name: str, mapping: Mapping[Key, Value]) -> Iterable[tuple[Key, Value]]:
-    """Not every class with `items` is registered as a Mapping."""
-    if not hasattr(mapping, "items"):
-        raise TypeError(f"{name} must be a Mapping, not {type(mapping).__name__}")
+    check_type(name, mapping, Mapping)
     return mapping.items()
 
 

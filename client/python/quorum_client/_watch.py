@@ -16,6 +16,7 @@ from ._link import WATCH
 from ._nodes import Nodes
 from ._patience import Patience
 from ._rows import row_bytes
+from ._tasks import spawn
 from ._v1.key_pb2 import WatchRequest, WatchResponse
 from ._values import Data, to_bytes
 
@@ -97,7 +98,7 @@ class WatchCore:
         """Returns None after so many seconds, or if the watch is closed."""
         check_process()
         if self._task is None and not self._stopped:
-            self._task = asyncio.create_task(self._run())
+            self._task = spawn(self._run())
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 while not self._ready.is_set():

@@ -31,15 +31,15 @@ from typing import Any, Self
 
 from ._aio_kv import KV, Lock, Watch
 from ._aio_lead import Shard, ShardTable
+from ._aio_producer import Producer, Scope
 from ._backlog import BATCH_RECORDS
 from ._client import ClientCore
 from ._consume_values import Batch, ConsumeOptions, GroupStart, calls_in_task
 from ._consumer import Consumer
 from ._credentials import Credentials, Path, Tls, Token
-from ._futures import AioSendFuture
 from ._key_stub import AioKeyStub as KeyStub
 from ._member import LeadOptions
-from ._producer import BATCH_BYTES, BUFFER_BYTES, ProducerCore
+from ._producer import BATCH_BYTES, BUFFER_BYTES
 from ._reader import Reader, TailBase
 from ._rows import TABLE_BYTES, TableView
 from ._shard import ShardCore
@@ -49,9 +49,7 @@ from ._values import (
     Committed,
     Data,
     Event,
-    Headers,
     KeyState,
-    NewRecord,
     OnChange,
     OnError,
     Owners,
@@ -69,6 +67,7 @@ __all__ = [
     "KeyStub",
     "Lock",
     "Producer",
+    "Scope",
     "Shard",
     "ShardTable",
     "Table",
@@ -114,7 +113,11 @@ class _Opens:
 
 
 class Client(_Opens):
-    """The connection to a cluster, from `connect`. Close it before its event loop ends."""
+    """The connection to a cluster, from `connect`.
+
+    The end of `asyncio.run` flushes and closes a client that is still open, after the program's
+    other tasks have ended. A failed send is then only logged, so close the client yourself.
+    """
 
     def __init__(self, core: ClientCore) -> None:
         self._core = core
@@ -188,6 +191,7 @@ class Client(_Opens):
         core = self._core.producer(
             asyncio.get_running_loop(), name, timeout, buffer_bytes_max, batch_bytes_max, topic_ids
         )
+        self._core.close_with_loop()
         return Producer(self._core, core)
 
     def tail(
@@ -322,107 +326,7 @@ class Client(_Opens):
 
     async def _open(self) -> None:
         await self._core.open()
-
-
-class Producer:
-    """Appends each record once, through failovers, and in the order of the calls."""
-
-    def __init__(self, client: ClientCore, core: ProducerCore) -> None:
-        self._client = client
-        self._core = core
-
-    async def send(
-        self,
-        topic: str,
-        value: Data | None,
-        *,
-        key: Data | None = None,
-        partition: int | None = None,
-        headers: Headers = (),
-        timestamp_ms: int | None = None,
-        expected_offset: int | None = None,
-    ) -> asyncio.Future[Committed]:
-        """Begins an append, and returns the future of its outcome. Waits while the buffer is full.
-
-        `flush` reports a failure, so the future may be dropped.
-        """
-        future = AioSendFuture()
-        if waiting := self._core.send(
-            topic, partition, key, value, headers, timestamp_ms, expected_offset, future
-        ):
-            await self._core.admit(waiting)
-        return future
-
-    async def append(
-        self,
-        topic: str,
-        value: Data | None,
-        *,
-        key: Data | None = None,
-        partition: int | None = None,
-        headers: Headers = (),
-        timestamp_ms: int | None = None,
-        expected_offset: int | None = None,
-    ) -> Committed:
-        """Like `send`, but waits for the outcome. Raises RefusedError or UnknownOutcomeError."""
-        records = [NewRecord(value, key, headers, timestamp_ms)]
-        return await (await self._admit(topic, partition, records, expected_offset))
-
-    async def append_all(
-        self,
-        topic: str,
-        records: Iterable[NewRecord],
-        *,
-        partition: int,
-        expected_offset: int | None = None,
-    ) -> Committed:
-        """Like `append`, for several records. The log gets all of them in a row, or none."""
-        return await (await self._admit(topic, partition, list(records), expected_offset))
-
-    async def compare_and_set(
-        self, state: KeyState, value: Data | None, *, also: Iterable[NewRecord] = ()
-    ) -> Committed:
-        """Sets the key of a state, or raises ConflictError if it may have changed since `get`."""
-        future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
-        append = self._core.prepare_update(state, value, also, future)
-        if not self._core.offer(append):
-            await self._core.admit(append)
-        return await future
-
-    async def init(self, topic: str, partition: int) -> None:
-        """Fences the earlier producers of the name now."""
-        await (await self._admit(topic, partition, None, None))
-
-    async def flush(self, *, check: bool = True) -> None:
-        """Waits for all earlier appends. With `check`, raises the error of a failed `send`."""
-        await self._core.flush(check)
-
-    async def close(self, *, check: bool = True) -> None:
-        """Flushes, and ends the producer. So does `async with`, until a second cancellation."""
-        await self._client.close_producer(self._core, check)
-
-    async def abort(self) -> None:
-        """Ends the producer at once. Appends on their way are unknown, and the others refused."""
-        await self._client.abort_producer(self._core)
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, kind: type[BaseException] | None, *unused: object) -> None:
-        await self._client.end_block(kind, self._core)
-
-    async def _admit(
-        self,
-        topic: str,
-        partition: int | None,
-        records: list[NewRecord] | None,
-        expected_offset: int | None,
-    ) -> asyncio.Future[Committed]:
-        future: asyncio.Future[Committed] = asyncio.get_running_loop().create_future()
-        append = self._core.prepare(topic, partition, records, expected_offset, future, True)
-        if not self._core.offer(append):
-            await self._core.admit(append)
-        return future
+        self._core.close_with_loop()
 
 
 def _forget(loop: asyncio.AbstractEventLoop, client: ClientCore, reader: Reader | ManyCore) -> None:

@@ -4,6 +4,7 @@ import asyncio
 import datetime
 import queue
 import signal
+import sys
 import threading
 import types
 import unittest
@@ -120,6 +121,16 @@ class Scripted(unittest.TestCase):
 
 
 class GrantTest(Scripted):
+    def test_an_on_error_that_exits_ends_lead_in_the_thread_of_its_caller(self) -> None:
+        with self.assertLogs("quorum_client", "ERROR"):
+            leading = self.lead(lambda _: 1 / 0, restart_on_error=True,
+                                on_error=lambda *_: sys.exit(3))
+            grant(talk := self.admit(), 0, 9)
+            while not talk.hear().HasField("leave"):
+                pass
+        talk.end()
+        self.assertEqual(leading.exception(WAIT).code, 3)
+
     def test_a_standby_is_ready_at_the_end_and_its_grant_reads_only_the_rest(self) -> None:
         self.lead(lambda shard: self.shards.put(dict(shard.table)), table=True)
         talk = self.admit()

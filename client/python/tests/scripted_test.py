@@ -211,13 +211,13 @@ class ProducerTest(Scripted):
             futures = [producer.send("t", bytes(9000)) for _ in range(6)]
         self.assertEqual(sorted(sent.result().partition for sent in futures), [0, 0, 1, 1, 2, 2])
 
-    def test_flush_reports_a_failed_send_once_and_prefers_an_unknown_outcome(self) -> None:
+    def test_flush_reports_a_failed_send_and_prefers_an_unknown_outcome(self) -> None:
         producer = self.connect().producer(batch_bytes_max=1)
         self.node.appends += [refuse("RESTORING"), fail("DATA_LOSS"), refuse("RESTORING")]
         for value in "abc":
             producer.send("t", value, partition=0)
         self.assertRaises(UnknownOutcomeError, producer.flush)
-        producer.flush()
+        producer = self.connect().producer()
         self.node.appends.append(refuse("RESTORING"))
         with self.assertRaisesRegex(RefusedError, "RESTORING"), producer:
             producer.send("t", "d", partition=0)
@@ -241,6 +241,11 @@ class ProducerTest(Scripted):
         self.assertIsInstance(sent.exception(0), UnknownOutcomeError)
         self.assertIsInstance(waiting.exception(0), RefusedError)
         self.assertRaisesRegex(RefusedError, "closed", client.describe_topic, "t")
+
+    def test_a_topic_without_partitions_is_a_malformed_answer(self) -> None:
+        self.node.partition_count = 0
+        producer = self.connect().producer(timeout=0.5)
+        self.assertRaises(RefusedError, producer.send, "t", "a", key="k")
 
     def test_without_a_node_an_append_is_refused(self) -> None:
         producer = self.connect().producer(timeout=0.5)

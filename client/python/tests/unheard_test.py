@@ -10,6 +10,7 @@ import case_report
 from quorum_client import RefusedError, aio
 from quorum_client._append import Append
 from quorum_client._futures import AioSendFuture, SendFuture
+from quorum_client._scope import ScopeCore
 from quorum_client._unheard import Unheard
 from scripted_node import refuse
 from scripted_test import Scripted
@@ -24,7 +25,7 @@ class UnheardTest(unittest.IsolatedAsyncioTestCase):
         self.unheard = Unheard(self.loop)
 
     def fail_send(self, future: Any) -> Any:
-        append = Append("t", 0, None, [], 0, None, 0, future, False)
+        append = Append("t", 0, None, [], 0, None, 0, future, ScopeCore())
         self.unheard.add([append], ERROR)
         append.decide(ERROR)
         return future
