@@ -15,7 +15,7 @@ import grpc
 from ._cursor import Cursor, in_groups
 from ._errors import QuorumError, RecordsGoneError
 from ._feeds import Feed, Feeds
-from ._reader import Place, explain_reset
+from ._tail import Place, explain_reset
 from ._values import Event, Position, Record, Reset, SnapshotPiece
 
 BATCH_RECORDS = 1000

@@ -21,12 +21,12 @@ from ._member import LeadOptions, Member, Work
 from ._nodes import Nodes
 from ._owners import describe_owners, watch_owners
 from ._producer import ProducerCore
-from ._reader import Reader
 from ._rows import Rows
 from ._scope import graver, keeping_exception
 from ._shard import ShardCore
 from ._stalls import warning_of_stalls
 from ._table import TableCore
+from ._tail import TailCore
 from ._tail_many import ManyCore, Starts
 from ._tasks import Guard, spawn
 from ._turns import Lines
@@ -51,7 +51,6 @@ from ._values import (
 
 _TIMEOUT_SECONDS = 30.0
 _TOPICS_PER_PAGE = 1000
-_TAIL_HEARTBEAT_SECONDS = 5
 _COMMITTERS_MAX = 4096
 
 
@@ -301,11 +300,11 @@ class ClientCore:
 
     def reader(
         self, topic: str, partition: int, start: Start, follow: bool, stale_ok: bool
-    ) -> tuple[Reader, Position | None]:
+    ) -> tuple[TailCore, Position | None]:
         self._check_open()
         cursor = Cursor(topic, partition, start, check_flag("follow", follow))
         cursor.stale_ok = check_flag("stale_ok", stale_ok)
-        reader = Reader(self.nodes, cursor, self.timeout, _TAIL_HEARTBEAT_SECONDS)
+        reader = TailCore(self.nodes, cursor, self.timeout)
         self._readers.add(reader)
         return reader, cursor.position
 
@@ -374,18 +373,18 @@ class ClientCore:
         self._producers.discard(producer)
         await _ended(producer.stop())
 
-    async def open_reader(self, reader: Reader | TableCore, timeout: float) -> None:
+    async def open_reader(self, reader: TailCore | TableCore, timeout: float) -> None:
         try:
-            await (reader.open() if isinstance(reader, Reader) else reader.open(timeout))
+            await (reader.open() if isinstance(reader, TailCore) else reader.open(timeout))
         except BaseException:
             await self.close_reader(reader)
             raise
 
-    def stop_reader(self, reader: Reader | TableCore | ManyCore) -> list[asyncio.Task[None]]:
+    def stop_reader(self, reader: TailCore | TableCore | ManyCore) -> list[asyncio.Task[None]]:
         self._readers.discard(reader)
         return reader.stop()
 
-    async def close_reader(self, reader: Reader | TableCore | ManyCore) -> None:
+    async def close_reader(self, reader: TailCore | TableCore | ManyCore) -> None:
         await _ended(self.stop_reader(reader))
 
     def _all_producers(self) -> list[ProducerCore]:

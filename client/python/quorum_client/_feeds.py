@@ -11,7 +11,7 @@ from collections.abc import Callable, Coroutine, Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
-import grpc
+from grpc import StatusCode
 
 from ._attempts import Attempts, Kind
 from ._cursor import Cursor
@@ -40,12 +40,13 @@ class Feed:
     cursor: Cursor
     on_events: Callable[[list[Event | Position]], None]
     on_end: Callable[[QuorumError | None], None]
+    # A caller that waits for the first message passes these, so that its timeout runs from now on.
+    attempts: Attempts | None = None
     # True once a node that is current has had nothing more to send.
     caught_up: bool = False
     # True while an open stream has accepted the cursor's position.
     live: bool = False
     place: tuple[_Stream, int] | None = None
-    attempts: Attempts | None = None
     # The reason why no records can come now.
     stall: str | None = None
 
@@ -72,8 +73,11 @@ def _is_at_end(message: TailResponse) -> bool:
 
 
 class Feeds:
-    def __init__(self, nodes: Nodes, timeout: float, worked: bool = False) -> None:
+    def __init__(
+        self, nodes: Nodes, timeout: float, worked: bool = False, heartbeat: int | None = None
+    ) -> None:
         self._nodes = nodes
+        self._heartbeat = heartbeat or HEARTBEAT_SECONDS
         self._worked = worked
         self._timeout = timeout
         self._feeds: set[Feed] = set()
@@ -131,10 +135,13 @@ class Feeds:
         except Failure as failure:
             self._retry(self._take_due(), failure)
             return
+        except Exception as error:
+            self._fail(self._take_due(), error)
+            return
         due = self._take_due()
         for first in range(0, len(due), _ADDS_MAX):
             request = TailManyRequest()
-            request.progress_interval.seconds = HEARTBEAT_SECONDS
+            request.progress_interval.seconds = self._heartbeat
             for feed in due[first : first + _ADDS_MAX]:
                 add = request.add.add(id=next(self._ids), tail=feed.cursor.request())
                 add.tail.cluster_id = self._nodes.cluster_id
@@ -152,10 +159,11 @@ class Feeds:
     async def _read(self, stream: _Stream) -> None:
         due = 0
         try:
+            await self._await_opening(stream)
             while stream.feeds:
                 await self.wanted.wait()
-                message = await stream.duplex.receive(_HEARTBEATS_MISSED * HEARTBEAT_SECONDS, due)
-                due = HEARTBEAT_SECONDS
+                message = await stream.duplex.receive(_HEARTBEATS_MISSED * self._heartbeat, due)
+                due = self._heartbeat
                 if message is None:
                     raise Failure.lost("the stream ended too early")
                 for entry in message.entries:
@@ -170,6 +178,13 @@ class Feeds:
         finally:
             self._streams.pop(stream.duplex.link, None)
             stream.duplex.close()
+
+    async def _await_opening(self, stream: _Stream) -> None:
+        """The node's first message is small, so it gets the time of an attempt, not a transfer."""
+        fresh = Attempts(Kind.READ, self._timeout)
+        limits = [(feed.attempts or fresh).attempt_seconds() for feed in stream.feeds.values()]
+        if limits and not await stream.duplex.has_message(max(limits)):
+            raise Failure.late()
 
     def _accept(self, stream: _Stream, feed: Feed, entry: TailManyResponse.Entry) -> None:
         try:
@@ -190,10 +205,7 @@ class Feeds:
             else:
                 self._retry([feed], failure)
         except Exception as error:
-            # The end of this task would leave all feeds of the stream waiting permanently.
-            text = f"a message of the tail could not be applied: {error!r}"
-            _LOG.exception("%s", text)
-            self._end(feed, RefusedError(text, grpc.StatusCode.INTERNAL))
+            self._fail([feed], error)
 
     def _deliver(self, feed: Feed, message: TailResponse) -> None:
         events = feed.cursor.accept(message)
@@ -231,6 +243,12 @@ class Feeds:
 
         if delays:
             self.spawn(come_back())
+
+    def _fail(self, feeds: list[Feed], cause: Exception) -> None:
+        """For an error that is not the cluster's. It must not leave the feeds waiting."""
+        _LOG.error("a tail has failed", exc_info=cause)
+        for feed in feeds:
+            self._end(feed, RefusedError(f"the tail has failed: {cause!r}", StatusCode.INTERNAL))
 
     def _end(self, feed: Feed, error: QuorumError | None) -> None:
         if feed in self._feeds:

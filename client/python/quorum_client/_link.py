@@ -65,7 +65,6 @@ APPEND_STREAM = Method(_LOG + "AppendStream", log_pb2.AppendBatchResponse)
 GET = Method(_LOG + "Get", log_pb2.GetResponse)
 INIT_PRODUCER = Method(_LOG + "InitProducer", log_pb2.InitProducerResponse)
 LIST_OFFSETS = Method(_LOG + "ListOffsets", log_pb2.ListOffsetsResponse)
-TAIL = Method(_LOG + "Tail", log_pb2.TailResponse)
 TAIL_MANY = Method(_LOG + "TailMany", log_pb2.TailManyResponse)
 _LEAD = "/quorum.v1.LeadService/"
 LEAD = Method(_LEAD + "Lead", lead_pb2.LeadResponse)

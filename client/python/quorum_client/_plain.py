@@ -21,10 +21,10 @@ from ._plain_kv import KV
 from ._plain_lead import Shard, lead
 from ._plain_producer import Producer
 from ._producer import BATCH_BYTES, BUFFER_BYTES
-from ._reader import Reader, TailBase
 from ._rows import TABLE_BYTES, TableView
 from ._scope import keeping_exception
 from ._table import TableCore
+from ._tail import TailBase, TailCore
 from ._tail_many import ManyCore, Starts, TailManyBase
 from ._thread import LoopThread
 from ._values import (
@@ -427,7 +427,7 @@ def _poll[Result](
     thread: LoopThread,
     take: Callable[[], Result | None],
     is_over: Callable[[], bool],
-    source: Reader | ManyCore,
+    source: TailCore | ManyCore,
     timeout: float | None,
 ) -> Result | None:
     deadline = None if timeout is None else time.monotonic() + check_wait(timeout)

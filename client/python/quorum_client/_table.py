@@ -10,12 +10,11 @@ from ._attempts import ENDLESS_SECONDS
 from ._barrier import Barrier
 from ._cursor import Cursor
 from ._errors import QuorumError, RefusedError, closed
+from ._feeds import Feed, Feeds
 from ._link import Overdue
 from ._nodes import Nodes
-from ._reader import Reader
 from ._rows import Rows
-from ._tasks import spawn
-from ._values import Committed, Position, check_timeout
+from ._values import Committed, Event, Position, check_timeout
 
 # A table leaves a dead stream after three of these.
 _HEARTBEAT_SECONDS = 1
@@ -27,16 +26,17 @@ class TableCore:
         self._topic = topic
         self._partition = partition
         cursor = Cursor(topic, partition, rows.position, follow=True, by_batch=True)
-        self._reader = Reader(nodes, cursor, ENDLESS_SECONDS, _HEARTBEAT_SECONDS)
-        self._task: asyncio.Task[None] | None = None
+        self._feeds = Feeds(nodes, ENDLESS_SECONDS, heartbeat=_HEARTBEAT_SECONDS)
+        self._feed = Feed(cursor, self._apply, self._fail)
+        self._opened = False
         self._changed = asyncio.Event()
         self._rows = rows
-        self._error: Exception | None = None
+        self._error: BaseException | None = None
         self._closed: QuorumError | None = None
 
     def rows(self) -> Rows:
         """Raises if the rows cannot be trusted. Any thread may call this."""
-        if self._task is None:
+        if not self._opened:
             raise RuntimeError("the table is not open; use `await` or `async with`")
         if isinstance(self._error, QuorumError):
             raise copy.copy(self._error)
@@ -45,16 +45,16 @@ class TableCore:
         return self._rows
 
     async def open(self, timeout: float) -> None:
-        if self._task is None:
-            self._task = spawn(self._follow())
+        if not self._opened and self._closed is None:
+            self._opened = True
+            self._feeds.add(self._feed)
         await self.sync(timeout)
 
     def stop(self, error: QuorumError | None = None) -> list[asyncio.Task[None]]:
         """Ends the table, and returns the tasks that are about to end."""
         self._closed = self._closed or error or closed("table")
         self._notify_all()
-        tasks = [self._task] if self._task is not None and self._task.cancel() else []
-        return tasks + self._reader.stop() + self._barrier.stop(self._closed)
+        return self._feeds.close() + self._barrier.stop(self._closed)
 
     async def sync(self, timeout: float) -> None:
         deadline = time.monotonic() + check_timeout(timeout)
@@ -86,7 +86,7 @@ class TableCore:
             if at.offset >= end.offset and has_epoch:
                 return
             try:
-                with Overdue(self._reader.suspect):
+                with Overdue(self._feed.suspect):
                     async with asyncio.timeout(deadline - time.monotonic()):
                         await self._changed.wait()
             except TimeoutError:
@@ -95,19 +95,21 @@ class TableCore:
                     f"{end.offset} in time; it is at {at.offset}"
                 ) from None
 
-    async def _follow(self) -> None:
+    def _apply(self, events: list[Event | Position]) -> None:
         try:
-            while not self._reader.ended:
-                await self._reader.fill()
-                while self._reader.pending:
-                    self._rows.apply(self._reader.pending.popleft())
-                self._notify_all()
-            self._error = self._reader.error
-        except Exception as error:
-            self._error = error
-        finally:
-            self._reader.stop()
-            self._notify_all()
+            for event in events:
+                self._rows.apply(event)
+        except BaseException as error:
+            self._feeds.remove(self._feed)
+            self._fail(error)
+            # With asyncio, `on_change` may end the program.
+            if isinstance(error, SystemExit | KeyboardInterrupt):
+                raise
+        self._notify_all()
+
+    def _fail(self, error: BaseException | None) -> None:
+        self._error = error
+        self._notify_all()
 
     def _check_open(self) -> None:
         if self._closed is not None:

@@ -11,7 +11,7 @@ from ._cursor import Cursor
 from ._errors import QuorumError, closed
 from ._feeds import Feed, Feeds
 from ._nodes import Nodes
-from ._reader import Inbox, TailBase
+from ._tail import Inbox, TailBase
 from ._values import Event, Position, Record, Start, Topic, naming
 
 Starts: TypeAlias = Iterable[int] | Mapping[int, Start]

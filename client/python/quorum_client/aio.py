@@ -40,10 +40,10 @@ from ._credentials import Credentials, Path, Tls, Token
 from ._key_stub import AioKeyStub as KeyStub
 from ._member import LeadOptions
 from ._producer import BATCH_BYTES, BUFFER_BYTES
-from ._reader import Reader, TailBase
 from ._rows import TABLE_BYTES, TableView
 from ._shard import ShardCore
 from ._table import TableCore
+from ._tail import TailBase, TailCore
 from ._tail_many import ManyCore, Starts, TailManyBase
 from ._values import (
     Committed,
@@ -329,7 +329,9 @@ class Client(_Opens):
         self._core.close_with_loop()
 
 
-def _forget(loop: asyncio.AbstractEventLoop, client: ClientCore, reader: Reader | ManyCore) -> None:
+def _forget(
+    loop: asyncio.AbstractEventLoop, client: ClientCore, reader: TailCore | ManyCore
+) -> None:
     if not loop.is_closed():
         loop.call_soon_threadsafe(client.stop_reader, reader)
 

@@ -75,7 +75,7 @@ class Talk:
         return self.heard.get(timeout=WAIT)
 
 
-def _talks(talks: queue.Queue[Talk], request: Any, answer: Any) -> Any:
+def _talks(talks: queue.Queue[Talk], answer: Any) -> Callable[..., Iterator[bytes]]:
     def listen(talk: Talk, requests: Iterator[Any]) -> None:
         with contextlib.suppress(grpc.RpcError):
             for message in requests:
@@ -95,14 +95,14 @@ def _talks(talks: queue.Queue[Talk], request: Any, answer: Any) -> Any:
             else:
                 yield answer(**step).SerializeToString()
 
-    return grpc.stream_stream_rpc_method_handler(serve, request.FromString)
+    return serve
 
 
 class ScriptedNode:
     """Each request of an append runs the next step of `appends`, and commits if that returns. Each
-    Tail takes the next list of `tails`, with messages and steps, and then stays silent. So does
-    each WatchOwners with `watches`. DescribeCluster, DescribeTopic, ListOffsets, both Gets and
-    History run steps.
+    TailMany takes the next list of `tails`, with messages and steps for its one tail, and then
+    stays silent. Without a list, it becomes a Talk in `manys`. Each WatchOwners takes a list of
+    `watches`. DescribeCluster, DescribeTopic, ListOffsets, both Gets and History run steps.
 
     Txn and Commit run the steps of `writes`, and one that returns True marks a duplicate. Each
     Watch of keys takes a list of `key_watches`. AwaitTurn runs the steps of `turns`, and calls
@@ -153,6 +153,7 @@ class ScriptedNode:
         self.withholds_ids = False
         self._ids = itertools.count(1)
         unary = grpc.unary_unary_rpc_method_handler
+        duplex = grpc.stream_stream_rpc_method_handler
         self._server = grpc.server(ThreadPoolExecutor(32))
         self._server.add_generic_rpc_handlers([
             grpc.method_handlers_generic_handler("quorum.v1.AdminService", {
@@ -179,12 +180,12 @@ class ScriptedNode:
                 "ListOffsets": unary(self._list_offsets),
                 "Get": unary(self._get),
                 "AppendBatch": unary(self._append),
-                "AppendStream": grpc.stream_stream_rpc_method_handler(self._stream),
-                "Tail": grpc.unary_stream_rpc_method_handler(self._tail),
-                "TailMany": _talks(self.manys, log_pb2.TailManyRequest, log_pb2.TailManyResponse),
+                "AppendStream": duplex(self._stream),
+                "TailMany": duplex(self._tail, log_pb2.TailManyRequest.FromString),
             }),
             grpc.method_handlers_generic_handler("quorum.v1.LeadService", {
-                "Lead": _talks(self.leads, lead_pb2.LeadRequest, lead_pb2.LeadResponse),
+                "Lead": duplex(_talks(self.leads, lead_pb2.LeadResponse),
+                               lead_pb2.LeadRequest.FromString),
                 "WatchOwners": grpc.unary_stream_rpc_method_handler(self._watch),
             }),
         ])
@@ -306,17 +307,22 @@ class ScriptedNode:
         for data in requests:
             yield self._append(data, context, "AppendStream")
 
-    def _tail(self, data: bytes, context: Any) -> Iterator[bytes]:
-        ended = threading.Event()
+    def _tail(self, requests: Iterator[Any], context: Any) -> Iterator[bytes]:
+        if not self.tails:
+            yield from _talks(self.manys, log_pb2.TailManyResponse)(requests, context)
+            return
+        ended, steps = threading.Event(), self.tails.popleft()
         self.open_tails.add(ended)
         _set_at_end(context, ended)
-        self.tail_requests.append(log_pb2.TailRequest.FromString(data))
         try:
-            for step in self.tails.popleft() if self.tails else []:
-                if callable(step):
-                    step(context)
-                else:
-                    yield log_pb2.TailResponse(**step).SerializeToString()
+            for (add,) in itertools.islice((request.add for request in requests), 1):
+                self.tail_requests.append(add.tail)
+                for step in steps:
+                    if callable(step):
+                        step(context)
+                    else:
+                        entry = {"id": add.id, "response": step}
+                        yield log_pb2.TailManyResponse(entries=[entry]).SerializeToString()
             ended.wait()
         finally:
             self.open_tails.discard(ended)

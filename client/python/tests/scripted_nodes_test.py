@@ -26,7 +26,7 @@ UNKNOWN_KEY = fail("UNAUTHENTICATED", "UNAUTHENTICATED", cause="unknown_signing_
 class TwoNodes(unittest.TestCase):
     def setUp(self) -> None:
         # No time limit ends an attempt, so only the rule under test can move a call.
-        for name in ("_attempts.ATTEMPT", "_client._TAIL_HEARTBEAT", "_table._HEARTBEAT",
+        for name in ("_attempts.ATTEMPT", "_feeds.HEARTBEAT", "_table._HEARTBEAT",
                      "_links._PROBE", "_links._SEARCH", "_nodes._FORWARDED_ATTEMPT"):
             self.enterContext(mock.patch(f"quorum_client.{name}_SECONDS", 10 * WAIT))
         self.pool = self.enterContext(ThreadPoolExecutor())

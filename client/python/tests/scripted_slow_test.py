@@ -48,7 +48,7 @@ class LimitTest(TwoNodes):
             self.assertEqual(is_behind(TailResponse(**message)), behind, message)
 
     def test_a_tail_waits_only_while_it_is_behind(self) -> None:
-        self.shorten("_reader._HEARTBEATS_MISSED", LIMIT / (10 * WAIT))
+        self.shorten("_feeds._HEARTBEATS_MISSED", LIMIT / (10 * WAIT))
         last = {"records": {"batches": [{"base_offset": 1, "records": [{}]}], "next_offset": 2}}
         self.first.tails += [[BEHIND, slow, RECORD], [last]]
         tail = self.client.tail("t", 0)
@@ -56,7 +56,7 @@ class LimitTest(TwoNodes):
         self.assertEqual([request.offset for request in self.first.tail_requests], [0, 1])
 
     def test_many_tails_wait_only_while_one_is_new_or_behind(self) -> None:
-        self.shorten("_feeds._HEARTBEATS_MISSED", LIMIT / 2)
+        self.shorten("_feeds._HEARTBEATS_MISSED", LIMIT / (10 * WAIT))
         opening = self.pool.submit(self.client.tail_many, "t", [0, 1])
         talk = self.first.manys.get(timeout=WAIT)
         one, two = (add.id for add in talk.hear().add)
@@ -130,7 +130,7 @@ class SilenceTest(TwoNodes):
         return result
 
     def test_a_tail_leaves_a_silent_node_only_once(self) -> None:
-        self.enterContext(mock.patch("quorum_client._client._TAIL_HEARTBEAT_SECONDS", 1))
+        self.enterContext(mock.patch("quorum_client._feeds.HEARTBEAT_SECONDS", 1))
         for node in self.nodes:
             node.tails.append([BEHIND, self.saturate(node), RECORD])
         self.finish_after_one_move(lambda: next(self.client.tail("t", 0)))
@@ -139,19 +139,6 @@ class SilenceTest(TwoNodes):
         for node in self.nodes:
             node.appends.append(self.saturate(node))
         self.finish_after_one_move(lambda: self.client.producer().append("t", LARGE, partition=0))
-
-    def test_many_tails_leave_a_silent_node_only_once(self) -> None:
-        def serve(node: ScriptedNode) -> None:
-            if (talk := node.manys.get()) is not None:
-                (add,) = talk.hear().add
-                talk.say(entries=[{"id": add.id, "response": BEHIND}])
-                talk.steps.put(self.saturate(node))
-                talk.say(entries=[{"id": add.id, "response": RECORD}])
-
-        for node in self.nodes:
-            self.pool.submit(serve, node)
-            self.addCleanup(node.manys.put, None)
-        self.finish_after_one_move(lambda: next(self.client.tail_many("t", [0])))
 
 
 if __name__ == "__main__":

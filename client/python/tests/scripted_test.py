@@ -32,7 +32,7 @@ class Scripted(unittest.TestCase):
     def setUp(self) -> None:
         # A busy machine must cause no attempt that the script does not expect.
         self.enterContext(mock.patch("quorum_client._attempts.ATTEMPT_SECONDS", WAIT))
-        self.enterContext(mock.patch("quorum_client._client._TAIL_HEARTBEAT_SECONDS", WAIT))
+        self.enterContext(mock.patch("quorum_client._feeds.HEARTBEAT_SECONDS", WAIT))
         self.node = ScriptedNode()
         self.addCleanup(self.node.close)
 
@@ -299,7 +299,7 @@ class TailTest(Scripted):
         self.assertRaisesRegex(RefusedError, "RECORDS_LOST", next, tail)
         self.assertEqual([request.offset for request in self.node.tail_requests], [0, 1, 2])
 
-    @mock.patch("quorum_client._reader._HEARTBEATS_MISSED", 0.0001)
+    @mock.patch("quorum_client._feeds._HEARTBEATS_MISSED", 0.0001)
     def test_a_silent_stream_is_replaced(self) -> None:
         self.node.tails += [[START]] + [[records(0)]] * 99
         self.assertEqual(next(self.connect().tail("t", 0)).offset, 0)

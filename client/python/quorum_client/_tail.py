@@ -1,24 +1,19 @@
-"""Reads one partition through failovers, and hands its events to a user."""
+"""Hands the events of one partition to a user."""
 
 import asyncio
 import collections
+import contextlib
 import copy
 
 import grpc
-from google.protobuf.message import Message
 
 from ._attempts import Attempts, Kind
 from ._cursor import Cursor
-from ._errors import Failure, QuorumError, RecordsGoneError
-from ._link import TAIL, Link, failures
+from ._errors import QuorumError, RecordsGoneError
+from ._feeds import Feed, Feeds
+from ._fork import check_process
 from ._nodes import Nodes
-from ._patience import Patience, is_behind
-from ._tasks import spawn
-from ._v1.log_pb2 import TailResponse
 from ._values import Event, Position, Record, Reset, SnapshotPiece
-
-# A stream counts as dead after this many missing heartbeats.
-_HEARTBEATS_MISSED = 3
 
 
 class Inbox:
@@ -31,25 +26,17 @@ class Inbox:
         self.ended = False
 
 
-class Reader(Inbox):
-    """Reads a message only when `fill` asks for one, so that a slow user slows down the node."""
+class TailCore(Inbox):
+    """Has a stream of its own, which is read only when `fill` asks for a message. So a slow user
+    slows down the node, but no other tail."""
 
-    def __init__(self, nodes: Nodes, cursor: Cursor, timeout: float, heartbeat: int) -> None:
+    def __init__(self, nodes: Nodes, cursor: Cursor, timeout: float) -> None:
         super().__init__()
-        self._nodes = nodes
         self._cursor = cursor
         self._timeout = timeout
-        self._heartbeat = heartbeat
-        self._stream: tuple[Link, grpc.aio.UnaryStreamCall[Message, TailResponse]] | None = None
-        self._task: asyncio.Task[None] | None = None
-        self._attempts: Attempts | None = None
-        self._patience = Patience()
-        self._worked = False
-
-    def suspect(self) -> None:
-        """Probes the node, because a caller waits for records that are committed."""
-        if self._stream is not None:
-            self._stream[0].suspect()
+        self._feeds = Feeds(nodes, timeout)
+        self._started = False
+        self._changed = asyncio.Event()
 
     async def open(self) -> None:
         """Waits until the start is fixed."""
@@ -60,89 +47,33 @@ class Reader(Inbox):
 
     async def fill(self, seconds: float | None = None) -> None:
         """Waits for the next message. A cancelled wait loses nothing, because a task reads it."""
-        if self.ended:
+        check_process()
+        if self.ended or self.pending:
             return
-        if self._task is None or self._task.done():
-            self._task = spawn(self._read())
-        task = self._task
-        await asyncio.wait([task], timeout=seconds)
-        if task.done() and not task.cancelled():
-            task.result()
+        if not self._started:
+            self._started, attempts = True, Attempts(Kind.READ, self._timeout)
+            self._feeds.add(Feed(self._cursor, self._on_events, self._on_end, attempts))
+        self._changed.clear()
+        self._feeds.wanted.set()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await self._changed.wait()
 
     def stop(self, error: QuorumError | None = None) -> list[asyncio.Task[None]]:
-        """Ends the reader, and returns the task that is about to end."""
+        """Ends the tail, and returns the tasks that are about to end."""
+        self._on_end(error)
+        return self._feeds.close()
+
+    def _on_events(self, events: list[Event | Position]) -> None:
+        self.pending += events
+        self._feeds.wanted.clear()
+        self._changed.set()
+
+    def _on_end(self, error: QuorumError | None) -> None:
         if not self.ended:
             self.error = error
             self.ended = True
-        self._drop_stream()
-        return [self._task] if self._task is not None and self._task.cancel() else []
-
-    async def _read(self) -> None:
-        try:
-            await self._read_message()
-        except QuorumError as error:
-            self.error = error
-        if self.error is not None or self._cursor.done:
-            self.ended = True
-            self._drop_stream()
-
-    async def _read_message(self) -> None:
-        attempts = self._attempts or Attempts(Kind.READ, self._timeout, worked=self._worked)
-        self._attempts = None
-        while True:
-            try:
-                message = await self._receive(attempts)
-                self._worked = attempts.worked = True
-                self._patience.note_message(is_behind(message))
-                self.pending.extend(self._cursor.accept(message))
-                if message.progress.HasField("stalled"):
-                    # A tail outlasts any time without a leader, but keeps its back-off meanwhile.
-                    attempts.restart(self._timeout)
-                    self._attempts = attempts
-                return
-            except Failure as failure:
-                if self._stream is not None:
-                    self._nodes.note_failure(self._stream[0], failure)
-                self._drop_stream()
-                self._patience.note_failure(failure)
-                if failure.reason == "RECORDS_LOST" and self._cursor.step_back():
-                    continue
-                if failure.extends_deadline:
-                    attempts.restart(self._timeout)
-                await self._nodes.pause(attempts, failure)
-
-    async def _receive(self, attempts: Attempts) -> TailResponse:
-        seconds = self._patience.seconds(_HEARTBEATS_MISSED * self._heartbeat)
-        worked = self._stream is not None
-        try:
-            with failures():
-                if self._stream is None:
-                    link = await self._nodes.acquire(attempts.left())
-                    request = self._cursor.request()
-                    request.cluster_id = self._nodes.cluster_id
-                    request.progress_interval.seconds = self._heartbeat
-                    self._stream = link, link.read_stream(TAIL, request)
-                    link.hold()
-                    # The first message is small.
-                    self._patience.transfer = False
-                    seconds = attempts.attempt_seconds()
-                due = self._heartbeat if worked else 0
-                async with self._stream[0].waiting(seconds, due, self._patience):
-                    message = await self._stream[1].read()
-            if not isinstance(message, TailResponse):
-                raise Failure.lost("the stream ended too early")
-        except Failure:
-            if worked:
-                # The time to find another node begins now.
-                attempts.restart(self._timeout)
-            raise
-        return message
-
-    def _drop_stream(self) -> None:
-        if self._stream is not None:
-            (link, call), self._stream = self._stream, None
-            call.cancel()
-            link.release()
+        self._changed.set()
 
 
 def explain_reset(reset: Reset) -> str:
