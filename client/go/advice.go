@@ -30,7 +30,7 @@ func suggest(purpose, command string, topics ...string) string {
 
 func creationAdvice(group string, partitions uint32) string {
 	return suggest("to create a group", fmt.Sprintf("topic create --partitions=%d "+
-		"--config=cleanup.policy=compact --config=segment.bytes=1MiB --config=lead.grace.ms=300 -- %s",
+		"--config=cleanup.policy=compact --config=segment.bytes=1MiB -- %s",
 		partitions, group), group)
 }
 

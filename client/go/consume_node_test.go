@@ -158,7 +158,7 @@ func TestConsumeRefusesTopicsThatDoNotFit(t *testing.T) {
 		want         string
 	}{
 		{topic: "missing", group: "small", want: "UNKNOWN_TOPIC_OR_PARTITION"},
-		{topic: "in", group: "missing", want: "--config=lead.grace.ms=300 -- missing"},
+		{topic: "in", group: "missing", want: "--config=segment.bytes=1MiB -- missing"},
 		{topic: "in", group: "in", want: "the topic itself"},
 		{topic: "in", group: "plain", want: "needs cleanup.policy=compact"},
 		{topic: "in", group: "keys", want: "has key.partitioner"},
