@@ -312,7 +312,7 @@ func TestDirectCallsReachANodeThatIsNotReady(t *testing.T) {
 	pb.RegisterLogServiceServer(server, &scriptedLog{append: whoami})
 	healthpb.RegisterHealthServer(server, healthOf(healthpb.HealthCheckResponse_NOT_SERVING))
 	node, ctx, now := serve(t, server), patience(t), grpc.WaitForReady(false)
-	if _, err := dialStub(t, node).Append(ctx, &pb.AppendRequest{}, now); !Passing(err) {
+	if _, err := dialStub(t, node).Append(ctx, &pb.AppendRequest{}, now); !IsRetryable(err) {
 		t.Errorf("without WithDirect: %v", err)
 	}
 	if _, err := dialStub(t, node, WithDirect()).Append(ctx, &pb.AppendRequest{}, now); err != nil {

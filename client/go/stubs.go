@@ -27,9 +27,6 @@ const (
 	followSilenceMax   = 3 * followHeartbeat
 )
 
-// Passing is the earlier name of [IsRetryable].
-func Passing(err error) bool { return IsRetryable(err) }
-
 // IsRetryable reports whether the same call may succeed a moment later. Every other error is final,
 // except a Canceled that the caller has not caused. Only the caller can tell that; Retry does.
 func IsRetryable(err error) bool {
