@@ -222,6 +222,21 @@ class ConsumeTest(unittest.TestCase):
         """)
         self.assertEqual(self.bash("values small"), "A\n")
 
+    def test_the_pipeline_fails_if_its_output_lacks_a_partition(self):
+        self.bash(f"""
+            quorumctl topic create narrow
+            quorumctl topic create wide --partitions=2
+            timeout 300 .quorum/pipeline {NODES} wide narrow 2>&1 || echo "exit code $?"
+        """, "wide has 2, and narrow has 1", "exit code 1")
+        self.bash(f"""
+            quorumctl topic create growing
+            quorumctl append growing a
+            timeout 300 .quorum/pipeline {NODES} growing narrow 2>&1 & pipeline=$!
+            await '[[ $(values narrow) == A ]]'
+            quorumctl topic alter growing --partitions=2
+            wait $pipeline || echo "exit code $?"
+        """, "growing has 2, and narrow has 1", "exit code 1")
+
     def test_the_pipeline_refuses_the_snapshot_of_a_compacted_input(self):
         self.bash(f"""
             quorumctl topic create folded --config=cleanup.policy=compact

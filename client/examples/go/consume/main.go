@@ -15,6 +15,9 @@ import (
 )
 
 func main() {
+	if len(os.Args) != 2 {
+		log.Fatal("usage: consume HOST:PORT,...")
+	}
 	client, err := quorum.Connect(context.Background(), os.Args[1])
 	if err != nil {
 		log.Fatal(err)

@@ -9,16 +9,21 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"log"
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	quorum "github.com/quorum-log/quorum/client/go"
 )
 
 // No result may have this key.
 const positionKey = "_position"
+
+var errCounts = errors.New("the topics need the same number of partitions")
 
 func run(ctx context.Context, client *quorum.Client, input, output string) error {
 	options := &quorum.LeadOptions{
@@ -51,6 +56,42 @@ func run(ctx context.Context, client *quorum.Client, input, output string) error
 	})
 }
 
+// checkCounts fails if the copies would never read a partition of the input.
+func checkCounts(ctx context.Context, client *quorum.Client, input, output string) error {
+	from, err := client.DescribeTopic(ctx, input)
+	if err != nil {
+		return err
+	}
+	to, err := client.DescribeTopic(ctx, output)
+	if err == nil && from.Partitions != to.Partitions {
+		err = fmt.Errorf("%w: %s has %d, and %s has %d; add partitions to the smaller topic",
+			errCounts, input, from.Partitions, output, to.Partitions)
+	}
+	return err
+}
+
+// runChecked compares the counts at the start and then periodically, because a topic may grow.
+func runChecked(ctx context.Context, client *quorum.Client, input, output string) error {
+	if err := checkCounts(ctx, client, input, output); err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	go func() {
+		for tick := time.Tick(5 * time.Second); ctx.Err() == nil; <-tick {
+			// The pipeline outlasts an outage, and notices a deleted topic itself.
+			if err := checkCounts(ctx, client, input, output); errors.Is(err, errCounts) {
+				stop(err)
+			}
+		}
+	}()
+	err := run(ctx, client, input, output)
+	if cause := context.Cause(ctx); errors.Is(cause, errCounts) {
+		return cause
+	}
+	return err
+}
+
 func main() {
 	if len(os.Args) != 4 {
 		log.Fatal("usage: pipeline HOST:PORT,... INPUT OUTPUT")
@@ -59,7 +100,7 @@ func main() {
 	defer stop()
 	client, err := quorum.Connect(ctx, os.Args[1])
 	if err == nil {
-		err = run(ctx, client, os.Args[2], os.Args[3])
+		err = runChecked(ctx, client, os.Args[2], os.Args[3])
 	}
 	if err != nil {
 		log.Fatal(err)
