@@ -24,6 +24,8 @@ type Committed struct {
 // Pending is an append whose outcome may still be open.
 type Pending struct {
 	writer *Writer
+	// Nil unless it is a Send of a scope.
+	scope *Scope
 	// The neighbours among the buffer's open appends. Its mutex guards them, and the channel.
 	older, newer *Pending
 	// Nil until somebody waits. Closed when the append is settled.
@@ -121,10 +123,18 @@ type buffer struct {
 	// The newest of the appends without an outcome, or nil.
 	newest *Pending
 	closed bool
-	// The gravest failure of a Send that no Flush has returned.
-	unreported error
+	// The Sends outside of any scope.
+	sends
+	// The scopes with a failure that no Flush of theirs has returned.
+	failedScopes []*Scope
 	// The failed Sends that will be logged, unless the program asks for them first.
 	unheard []*Pending
+}
+
+// sends is what the flushes of a buffer or a scope share.
+type sends struct {
+	// The gravest failure. Nothing clears it, because a flush cannot know whose Send has failed.
+	failed error
 	// The calls of Flush and Close that are waiting.
 	flushes int
 }
@@ -177,25 +187,49 @@ func (b *buffer) reserve(ctx context.Context, p *Pending) *Error {
 	return nil
 }
 
-// The callers of the next three hold the mutex.
+// The callers of the next four hold the mutex.
 
 func (b *buffer) addOpen(p *Pending) {
 	if p.older, b.newest = b.newest, p; p.older != nil {
 		p.older.newer = p
 	}
+	if p.scope != nil {
+		p.scope.open++
+	}
 }
 
 // removeOpen also takes an append that was never added.
 func (b *buffer) removeOpen(p *Pending) {
+	switch {
+	case p.newer != nil:
+		p.newer.older = p.older
+	case b.newest == p:
+		b.newest = p.older
+	default:
+		return
+	}
 	if p.older != nil {
 		p.older.newer = p.newer
 	}
-	if p.newer != nil {
-		p.newer.older = p.older
-	} else if b.newest == p {
-		b.newest = p.older
+	if p.scope != nil {
+		p.scope.open--
 	}
 	p.older, p.newer = nil, nil
+}
+
+func (b *buffer) noteFailedSend(p *Pending) {
+	if s := p.scope; s == nil {
+		b.failed = graver(b.failed, p.failure)
+	} else {
+		if s.unreported == nil {
+			b.failedScopes = append(b.failedScopes, s)
+		}
+		s.failed, s.unreported = graver(s.failed, p.failure), graver(s.unreported, p.failure)
+	}
+	if b.unheard = append(b.unheard, p); len(b.unheard) == 1 {
+		b.client.unheard.Store(b, nil)
+		time.AfterFunc(unheardDelay, b.logUnheard)
+	}
 }
 
 // settle gives appends their outcome. Without a failure, they have their offsets already.
@@ -209,11 +243,7 @@ func (b *buffer) settle(appends []*Pending, failure *Error) {
 	for _, p := range appends {
 		p.failure, p.records = failure, nil
 		if p.async && failure != nil {
-			b.unreported = graver(b.unreported, failure)
-			if b.unheard = append(b.unheard, p); len(b.unheard) == 1 {
-				b.client.unheard.Store(b, nil)
-				time.AfterFunc(unheardDelay, b.logUnheard)
-			}
+			b.noteFailedSend(p)
 		}
 		b.removeOpen(p)
 		p.settled.Store(true)
@@ -229,12 +259,13 @@ const unheardDelay = time.Second
 // logUnheard logs the failed Sends that nobody has asked for, because their records are lost.
 func (b *buffer) logUnheard() {
 	b.mutex.Lock()
-	unheard := slices.DeleteFunc(b.unheard, func(p *Pending) bool { return p.awaited.Load() })
-	flushing := b.flushes > 0
+	unheard := slices.DeleteFunc(b.unheard, func(p *Pending) bool {
+		return p.awaited.Load() || b.flushes > 0 || p.scope != nil && p.scope.flushes > 0
+	})
 	b.unheard = nil
 	b.client.unheard.Delete(b)
 	b.mutex.Unlock()
-	if len(unheard) > 0 && !flushing {
+	if len(unheard) > 0 {
 		b.client.logger().Error("quorum: a Send has failed, and nobody awaits it",
 			"sends", len(unheard), "error", unheard[0].failure)
 	}
@@ -249,24 +280,47 @@ func graver(first, second error) error {
 	return first
 }
 
-// report runs a Flush or a Close of the program, which thereby learns of the failed Sends.
-func (b *buffer) report(ctx context.Context, wait func(context.Context) error) error {
+func (b *buffer) beginFlush(of *sends) {
 	b.mutex.Lock()
-	b.flushes++
-	b.mutex.Unlock()
-	defer func() {
-		b.mutex.Lock()
-		defer b.mutex.Unlock()
-		if b.flushes--; b.unreported == nil {
-			b.unheard = nil
-		}
-	}()
-	return wait(ctx)
+	defer b.mutex.Unlock()
+	of.flushes++
 }
 
-func (b *buffer) flush(ctx context.Context) error { return b.report(ctx, b.awaitOpen) }
+func (b *buffer) endFlush(of *sends) {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	of.flushes--
+}
 
-func (b *buffer) close(ctx context.Context) error { return b.report(ctx, b.drain) }
+// report runs a Flush or a Close of the program, which thereby learns of the failed Sends.
+func (b *buffer) report(wait func() error) error {
+	b.beginFlush(&b.sends)
+	defer b.endFlush(&b.sends)
+	if err := wait(); err != nil {
+		return err
+	}
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	b.unheard = nil
+	return b.failure()
+}
+
+// failure returns the result of a flush. The caller holds the mutex.
+func (b *buffer) failure() error {
+	failed := b.failed
+	for _, s := range b.failedScopes {
+		failed = graver(failed, s.unreported)
+	}
+	return failed
+}
+
+func (b *buffer) flush(ctx context.Context) error {
+	return b.report(func() error { return awaitAll(ctx, b.openAppends()) })
+}
+
+func (b *buffer) close(ctx context.Context) error {
+	return b.report(func() error { _ = b.drain(ctx); return nil })
+}
 
 // openAppends begins with the newest. After a wait for that one, the others rarely need any.
 func (b *buffer) openAppends() (open []*Pending) {
@@ -278,24 +332,17 @@ func (b *buffer) openAppends() (open []*Pending) {
 	return open
 }
 
-func (b *buffer) awaitOpen(ctx context.Context) error {
-	var failed error
-	for _, p := range b.openAppends() {
+// awaitAll fails only if the context ends first.
+func awaitAll(ctx context.Context, open []*Pending) error {
+	for _, p := range open {
 		if !p.await(ctx) {
 			return interrupted(ctx, nil).with(ErrUnknown).during("flush")
 		}
-		if p.async && p.failure != nil {
-			// A Flush in another goroutine may take the first failure.
-			failed = graver(p.failure, failed)
-		}
 	}
-	b.mutex.Lock()
-	defer b.mutex.Unlock()
-	failed, b.unreported = graver(b.unreported, failed), nil
-	return failed
+	return nil
 }
 
-// drain refuses new appends, and waits for the open ones.
+// drain refuses new appends, waits for the open ones, and returns the result of a flush.
 func (b *buffer) drain(ctx context.Context) error {
 	b.mutex.Lock()
 	b.closed = true
@@ -303,5 +350,8 @@ func (b *buffer) drain(ctx context.Context) error {
 	defer b.end(ErrClosed)
 	// The end of the buffer's life decides all appends at once.
 	defer context.AfterFunc(ctx, func() { b.end(ErrClosed) })()
-	return b.awaitOpen(context.WithoutCancel(ctx))
+	_ = awaitAll(context.Background(), b.openAppends())
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	return b.failure()
 }

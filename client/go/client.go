@@ -199,10 +199,10 @@ func clientAddresses(cluster *pb.DescribeClusterResponse) (addresses []string) {
 // Conn returns the connection, for the stubs of the package quorum/v1. They have all other calls.
 func (c *Client) Conn() *grpc.ClientConn { return c.connection }
 
-// Close refuses new Sends, and flushes all producers and shards. It returns the failure of a Send
-// as [Producer.Flush] does, and also logs those that nobody has awaited. An outage delays it by one
-// [ProducerOptions.Timeout] in all. To abandon the Sends of a producer, first close that with a
-// context that has ended.
+// Close refuses new Sends, and flushes all open producers and shards. It returns the failure of a
+// Send as [Producer.Flush] does, and also logs those that nobody has awaited. An outage delays it
+// by one [ProducerOptions.Timeout] in all. To abandon the Sends of a producer, first close that
+// with a context that has ended.
 //
 // Close then ends all calls, tails and tables of the client with [ErrClosed], and waits for their
 // goroutines. A second call waits for the first, and returns nil.
@@ -222,12 +222,16 @@ func (c *Client) Close() (err error) {
 	return err
 }
 
-// drainSenders returns the gravest failure of a Send that no Flush has returned.
+// drainSenders returns the gravest result of the flushes.
 func (c *Client) drainSenders() (failed error) {
 	c.closing.Store(true)
 	results, count := make(chan error), 0
 	for key := range c.senders.Range {
 		b := key.(*buffer)
+		if b.life.Err() != nil {
+			// Its own end has reported its failures, and it is about to leave the set.
+			continue
+		}
 		count++
 		go func() {
 			if b.options.Timeout == shardAppendTimeout {

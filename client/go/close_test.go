@@ -48,13 +48,14 @@ func TestClosingAClientFlushesAndRefusesNewSends(t *testing.T) {
 	}
 }
 
-func TestClosingAClientReturnsOnlyAFailureThatNoFlushHasReturned(t *testing.T) {
-	for flushes, want := range map[bool]error{false: ErrRefused, true: nil} {
+func TestClosingAClientReturnsTheFailuresOfItsOpenProducers(t *testing.T) {
+	for closes, want := range map[bool]error{false: ErrRefused, true: nil} {
 		synctest.Test(t, func(t *testing.T) {
 			g, ctx := newGate(t), patience(t)
 			p := must(g.client.Producer(ctx, "t", nil))
-			if p.Send(ctx, value("X")); flushes {
-				expectError(t, p.Flush(ctx), ErrRefused)
+			p.Send(ctx, value("X"))
+			if expectError(t, p.Flush(ctx), ErrRefused); closes {
+				expectError(t, p.Close(ctx), ErrRefused)
 			}
 			expectError(t, g.client.Close(), want)
 		})

@@ -166,8 +166,11 @@ func (p *Producer) Delete(ctx context.Context, key string) (Committed, error) {
 }
 
 // Flush waits for the outcomes of all appends that began before it. It returns the first failure of
-// a Send since the last Flush, so a caller that ignores each [Pending] loses no record unawares.
-// [ErrUnknown] wins over [ErrRefused], so after a refusal no failed record is in the log.
+// any Send so far, so a caller that ignores each [Pending] loses no record unawares. [ErrUnknown]
+// wins over [ErrRefused], so after a refusal no failed record is in the log.
+//
+// A failure also fails every later Flush and Close, although the producer still takes appends. To
+// go on after a failure, or to share the producer among handlers, send through a [Scope].
 func (p *Producer) Flush(ctx context.Context) error { return p.buffer.flush(ctx) }
 
 // Close refuses new appends, and flushes. If the context ends first, appends that were not sent are

@@ -74,8 +74,13 @@ func newWriter(b *buffer, at partitionName, topicID uint64, id identity) *Writer
 // producer's buffer is full, and the context limits only that wait. A failure is logged unless
 // [Pending.Wait], [Pending.Done], Flush or Close picks it up within a second.
 func (w *Writer) Send(ctx context.Context, records ...Record) *Pending {
+	return w.send(ctx, nil, records)
+}
+
+// send takes nil for a Send outside of any scope.
+func (w *Writer) send(ctx context.Context, scope *Scope, records []Record) *Pending {
 	w.buffer.firstSend.Do(w.buffer.enlist)
-	return w.enqueue(ctx, &Pending{async: true}, records)
+	return w.enqueue(ctx, &Pending{async: true, scope: scope}, records)
 }
 
 // Append waits until the records are committed. If the context ends before they are sent, they are
