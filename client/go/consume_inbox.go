@@ -26,6 +26,10 @@ type missingRecords string
 func (m missingRecords) Error() string { return ErrRecordsGone.Error() + "; " + string(m) }
 func (missingRecords) Unwrap() error   { return ErrRecordsGone }
 
+func logEndsAt(offset int64) missingRecords {
+	return missingRecords(fmt.Sprintf("it ends at offset %d", offset))
+}
+
 // inbox is the reader of one partition. The multiplexer's goroutine fills it.
 type inbox struct {
 	tails *multiplexer
@@ -68,6 +72,8 @@ func (in *inbox) startFeed(start Start) {
 	c.restoredOffsets = c.restoredOffsets || start.time != nil
 	// The member has worked, so its tails wait for a new signing key too.
 	c.worked = true
+	// The consumer has compared its position with the end of the log already.
+	c.unproven = false
 	in.feed = &feed{at: in.at, cursor: c, to: in, onMessage: in.messageEnd, onEnd: in.feedEnd,
 		onCurrent: func() {
 			if c.placed && c.snapshotEnd == nil {
@@ -215,9 +221,6 @@ func (in *inbox) messageEnd() error {
 func (in *inbox) feedEnd(failure *Error) {
 	in.mutex.Lock()
 	defer in.mutex.Unlock()
-	if failure == nil {
-		failure = &Error{Message: "malformed response: the tail has ended"}
-	}
 	in.ended = failure
 	in.signal()
 }

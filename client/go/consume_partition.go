@@ -177,20 +177,20 @@ func (p *consumption) load(topicID uint64) (Start, *Error) {
 	}
 	p.stored = &position
 	end, failure := p.endOf(p.reading, p.at.index, cmp.Or(position.TopicID, topicID))
-	var why string
+	var why missingRecords
 	switch {
 	case failure != nil:
 		return Start{}, failure
 	case position.Offset > end.Offset:
 		// A tail would wait for that offset, and skip the records that arrive until then.
-		why = fmt.Sprintf("it ends at offset %d", end.Offset)
+		why = logEndsAt(end.Offset)
 	case end.LastEpoch > 0 && position.LastEpoch > end.LastEpoch:
 		// The position is from another history. A follower would wait for that epoch permanently.
-		why = fmt.Sprintf("it has only reached epoch %d", end.LastEpoch)
+		why = missingRecords(fmt.Sprintf("it has only reached epoch %d", end.LastEpoch))
 	default:
 		return From(position), nil
 	}
-	return Start{}, &Error{cause: missingRecords(why)}
+	return Start{}, &Error{cause: why}
 }
 
 // explain adds the remedy to a failure to read. It returns nil if the reading was merely stopped.
@@ -278,7 +278,7 @@ func (p *consumption) storeNoted() *Error {
 
 func (p *consumption) store(position Position) *Error {
 	if _, err := p.shard.Put(p.acting, p.topic, formatPosition(position)); err != nil {
-		failure := *err.(*Error)
+		failure := *asError(err)
 		failure.Message = "cannot store the position in the group's topic: " + failure.Message
 		return &failure
 	}

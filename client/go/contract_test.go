@@ -186,7 +186,7 @@ func TestATableShowsWholeBatches(t *testing.T) {
 				}
 			}
 			views.expect(t, c.views...)
-			if state := table.State(); len(state.Rows) != len(c.views) || state.Position.Offset == 1 {
+			if state := must(table.State()); len(state.Rows) != len(c.views) || state.Position.Offset == 1 {
 				t.Errorf("got %v", state)
 			}
 		})

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"cmp"
+	"errors"
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
@@ -46,7 +47,14 @@ type cursor struct {
 	batchEpoch int64
 	// Whether any stream has brought a message.
 	worked bool
+	// Whether the start is a saved position, and no node has shown yet that the log reaches it.
+	unproven bool
+	// Whether the next stream must be linearizable, to tell that; and whether the newest one is.
+	doubted, linearizable bool
 }
+
+// errDoubted asks for a new stream.
+var errDoubted = errors.New("the node's log does not reach the saved position")
 
 // batchHeader is equal in all parts of a batch.
 type batchHeader struct{ epoch, time, producer int64 }
@@ -65,6 +73,7 @@ func newCursor(start Start) *cursor {
 func newTailCursor(start Start) *cursor {
 	c := newCursor(start)
 	c.restoredOffsets = start == Start{} || c.next.TopicID != 0
+	c.unproven = c.next.TopicID != 0 || c.next.LastEpoch != 0
 	return c
 }
 
@@ -75,7 +84,8 @@ func (c *cursor) done() bool {
 // request returns the start and the end of the next stream.
 func (c *cursor) request() *pb.TailRequest {
 	r := &pb.TailRequest{TopicId: unlessZero(c.next.TopicID), LastEpoch: unlessZero(c.next.LastEpoch),
-		RestoredOffsets: c.restoredOffsets}
+		RestoredOffsets: c.restoredOffsets, Linearizable: c.doubted}
+	c.linearizable, c.doubted = c.doubted, false
 	switch {
 	case c.snapshotEnd != nil && len(c.resumeToken) > 0:
 		r.Start = &pb.TailRequest_ResumeToken{ResumeToken: c.resumeToken}
@@ -119,6 +129,9 @@ func (c *cursor) accept(message *pb.TailResponse, to reader) error {
 		c.resumeToken = message.ResumeToken
 	}
 	c.worked = true
+	if err := c.checkStart(message); err != nil {
+		return err
+	}
 	epoch := message.GetLastEpoch()
 	var watermark *int64
 	switch content := message.Message.(type) {
@@ -155,6 +168,24 @@ func (c *cursor) accept(message *pb.TailResponse, to reader) error {
 		return nil
 	}
 	return to.reached(c.next)
+}
+
+// checkStart refuses a saved position beyond the end of the log, because the stream would wait for
+// it, and skip the records that arrive until then. The node may merely lag, so only a linearizable
+// stream can tell. Other tails do without one, because it needs a leader.
+func (c *cursor) checkStart(message *pb.TailResponse) error {
+	switch progress := message.GetProgress(); {
+	case !c.unproven:
+	case progress == nil || progress.GetHighWatermark() >= c.next.Offset:
+		c.unproven = false
+	case progress.HighWatermark == nil || progress.Stalled != nil:
+	case c.linearizable:
+		return logEndsAt(*progress.HighWatermark)
+	default:
+		c.doubted = true
+		return errDoubted
+	}
+	return nil
 }
 
 func (c *cursor) closeBatch(to reader) error {

@@ -112,6 +112,32 @@ func ExampleProducer_Send() {
 	// Output: <nil>
 }
 
+// The handlers of a consumer run concurrently, so each batch takes a scope of the shared producer.
+func ExampleProducer_Scope() {
+	ctx, client := context.Background(), clientWithTopic("payments")
+	defer client.Close()
+	check(client.CreateTopic(ctx, "receipts", nil))
+	compact := map[string]string{"cleanup.policy": "compact"}
+	check(client.CreateTopic(ctx, "forwarders", &quorum.TopicOptions{Config: compact}))
+	must(must(client.Producer(ctx, "payments", nil)).Put(ctx, "order-17", []byte("paid")))
+
+	receipts := must(client.Producer(ctx, "receipts", nil))
+	forward := func(ctx context.Context, batch quorum.Batch) error {
+		scope := receipts.Scope()
+		for _, entry := range batch.Entries {
+			scope.Send(ctx, quorum.Record{Key: entry.Key, Value: entry.Value})
+		}
+		return scope.Flush(ctx) // a failure keeps the position before this batch
+	}
+	options := &quorum.ConsumeOptions{UntilEnd: true}
+	check(client.Consume(ctx, "payments", "forwarders", options, forward))
+
+	for entry, err := range client.Tail(ctx, "receipts", 0, &quorum.TailOptions{UntilEnd: true}) {
+		fmt.Printf("%s is %s\n", must(entry, err).Key, entry.Value)
+	}
+	// Output: order-17 is paid
+}
+
 // A controller takes the name first and reads afterwards, so it knows all earlier decisions.
 func ExampleClient_NamedProducer() {
 	ctx, client := context.Background(), clientWithTopic("shards")
@@ -122,15 +148,17 @@ func ExampleClient_NamedProducer() {
 	controller := must(client.NamedProducer(ctx, "shards", 0, "controller", nil))
 	state := must(client.Table(ctx, "shards", 0, nil))
 	defer state.Close()
-	if _, decided := state.Get("shard-2"); !decided {
+	_, decided, err := state.Get("shard-2")
+	check(err)
+	if !decided {
 		decision := must(controller.Put(ctx, "shard-2", []byte("node-b")))
 		check(state.WaitFor(ctx, decision))
 	}
 
-	_, err := old.Put(ctx, "shard-2", []byte("node-c"))
+	_, err = old.Put(ctx, "shard-2", []byte("node-c"))
 	fmt.Println("refused:", errors.Is(err, quorum.ErrRefused))
 	fmt.Println("fenced:", errors.Is(err, quorum.ErrFenced))
-	for shard, node := range state.All() {
+	for shard, node := range must(state.All()) {
 		fmt.Printf("%s on %s\n", shard, node)
 	}
 	// Output:
@@ -145,7 +173,7 @@ func ExampleWriter_AppendIf() {
 	defer client.Close()
 	seats := must(client.Producer(ctx, "seats", nil)).Partition(0)
 	table := must(client.Table(ctx, "seats", 0, nil))
-	read := table.State().Position
+	read := must(table.State()).Position
 	for _, guest := range []string{"first", "second"} {
 		_, err := seats.AppendIf(ctx, read.Offset, quorum.Record{Key: []byte("1A"), Value: []byte(guest)})
 		var failure *quorum.Error

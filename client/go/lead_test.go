@@ -94,6 +94,25 @@ func (l *leading) expectCalls(count int) {
 	}
 }
 
+func TestAShardsTableGoesOnIfANodeEndsItsTailWithoutAnError(t *testing.T) {
+	leadTest(t, nil, func(t *testing.T, l *leading) {
+		l.say(grantOf(10, 5))
+		l.say(`alive {number: 1}`)
+		node := <-l.manys
+		node.say(fmt.Sprintf(`entries {id: %d end {}}`, added(node)[1].Id))
+		node = <-l.manys
+		node.send(entries(added(node)[1], recordAt(4, "k", "v")))
+		expectEqual(t, (<-l.calls).Table().Len(), 1)
+	})
+}
+
+func TestAShardRefusesATxnWithoutAWriteBeforeAnyCall(t *testing.T) {
+	ownerTest(t, func(t *testing.T, l *leading, c call) {
+		expectError(t, errorIn(c.Txn(soon(t), Txn{})), ErrRefused, reasonError("INVALID_REQUEST"))
+		expectEqual(t, len(l.keyCalls), 0)
+	})
+}
+
 func TestWorkBeginsWithALeaseAndAllEarlierRecords(t *testing.T) {
 	leadTest(t, nil, func(t *testing.T, l *leading) {
 		l.say(grantOf(10, 5))

@@ -32,7 +32,10 @@ func (c *listCodec) Unmarshal(pieces mem.BufferSlice, to any) error {
 	buffer := pieces.MaterializeToBuffer(mem.DefaultBufferPool())
 	defer buffer.Free()
 	c.entries = make([]KeyEntry, 0, len(c.entries))
-	page := to.(*pb.ListResponse)
+	page, ok := to.(*pb.ListResponse)
+	if !ok {
+		return errReplacedMessage(to)
+	}
 	return unmarshalExcept(buffer.ReadOnlyData(), page, tagEntry, func(_, content []byte) error {
 		c.entries = append(c.entries, KeyEntry{})
 		return c.entries[len(c.entries)-1].decode(content)

@@ -177,14 +177,17 @@ func (m *Machine) Propose(ctx context.Context, command []byte) (any, error) {
 // later View is linearizable. It needs a leader. Concurrent calls share their requests to it.
 func (m *Machine) Sync(ctx context.Context) error { return m.sync(ctx) }
 
-// View calls read while no method of the state runs. Views may run concurrently, so read must not
-// change the state. It must not call the machine either. The state of a failed machine is stale, so
-// View then panics with the failure, unless [MachineOptions.StaleOK] is set.
-func (m *Machine) View(read func()) {
+// View calls read while no method of the state runs, and returns its error. Views may run
+// concurrently, so read must not change the state. It must not call the machine either. The state
+// of a failed machine is stale, so View then returns the failure without calling read, unless
+// [MachineOptions.StaleOK] is set.
+func (m *Machine) View(read func() error) error {
 	m.stateMutex.RLock()
 	defer m.stateMutex.RUnlock()
-	m.mustBeCurrent(context.Cause(m.life))
-	read()
+	if err := m.checkRead(m.Err()); err != nil {
+		return err
+	}
+	return read()
 }
 
 // Done returns a channel that is closed when the machine has stopped.

@@ -173,11 +173,12 @@ func (r *rig) play(steps ...any) {
 
 func (r *rig) shows(want string) {
 	r.t.Helper()
-	r.machine.View(func() {
+	expectError(r.t, r.machine.View(func() error {
 		if r.state.text != want {
-			r.t.Errorf("the state is %q, want %q", r.state.text, want)
+			return fmt.Errorf("the state is %q, want %q", r.state.text, want)
 		}
-	})
+		return nil
+	}), nil)
 }
 
 func (r *rig) uploadsNothing() {
@@ -401,11 +402,10 @@ func TestMachineTellsThePositionOfRestoredAndLaterCommands(t *testing.T) {
 		}
 		r.play(download("RESTORED", 9, "", inEpoch("2", 4), inEpoch("3", 6))...)
 		r.play(inEpoch("1005", 10))
-		r.machine.View(func() {
-			if got := fmt.Sprint(r.state.positions); got != "[{2 4} {3 6} {1005 10}]" {
-				t.Errorf("got %s", got)
-			}
-		})
+		must(0, r.machine.View(func() error {
+			expectEqual(t, fmt.Sprint(r.state.positions), "[{2 4} {3 6} {1005 10}]")
+			return nil
+		}))
 	})
 }
 
@@ -464,12 +464,11 @@ func TestMachineStopsAndNamesTheCause(t *testing.T) {
 			}
 			probe.answer("position: 0 last_epoch: 1")
 			r.uploadsNothing()
-			func() {
-				defer func() { expectEqual(t, strings.Contains(fmt.Sprint(recover()), cause), true) }()
-				r.machine.View(func() { t.Error("a failed machine has served its state") })
-			}()
+			viewed := r.machine.View(func() error { return io.EOF })
+			expectEqual(t, strings.Contains(fmt.Sprint(viewed), cause), true)
 			r.machine.staleOK = true
 			r.shows("a@0 ")
+			expectError(t, r.machine.View(func() error { return io.EOF }), io.EOF)
 		})
 	}
 }

@@ -243,6 +243,7 @@ func (f *feed) request(clusterID string) *pb.TailRequest {
 	r.StaleOk, r.MinOffset = f.staleOK, unlessZero(f.minOffset)
 	if f.untilEnd {
 		r.End, r.Linearizable = &pb.TailRequest_UntilHighWatermark{UntilHighWatermark: true}, true
+		f.cursor.linearizable = true
 	}
 	return r
 }
@@ -291,10 +292,12 @@ func (m *multiplexer) arrive(a arrival[pb.TailManyRequest, pb.TailManyResponse])
 		case entry.GetResponse() != nil:
 			m.accept(f, entry.GetResponse())
 		case entry.GetEnd() == nil:
-		case entry.GetEnd().Code == int32(codes.OK):
+		case entry.GetEnd().Code != int32(codes.OK):
+			m.fail(f, errorOf(status.FromProto(entry.GetEnd())))
+		case f.untilEnd:
 			m.end(f, nil)
 		default:
-			m.fail(f, errorOf(status.FromProto(entry.GetEnd())))
+			m.fail(f, &Error{Code: codes.Unavailable, Message: "the tail ended too early"})
 		}
 	}
 }
@@ -313,6 +316,10 @@ func (m *multiplexer) accept(f *feed, message *pb.TailResponse) {
 		delete(f.lane.behind, f.id)
 	}
 	err := f.cursor.accept(message, f.to)
+	if err == errDoubted {
+		m.schedule(f, 0)
+		return
+	}
 	if err == nil && f.onMessage != nil {
 		err = f.onMessage()
 	}

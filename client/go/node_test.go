@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log"
 	"log/slog"
 	"maps"
@@ -211,7 +212,7 @@ func TestASavedTableCatchesUpThroughASnapshot(t *testing.T) {
 	producer := must(client.Producer(ctx, "t", nil))
 	must(producer.Put(ctx, "gone", []byte("1")))
 	must(producer.Put(ctx, "same", nil))
-	saved := must(client.Table(ctx, "t", 0, nil)).State()
+	saved := must(must(client.Table(ctx, "t", 0, nil)).State())
 	must(producer.Delete(ctx, "gone"))
 	must(producer.Put(ctx, "new", []byte("2")))
 	compactNow(t, client, "t", saved.Position)
@@ -220,8 +221,9 @@ func TestASavedTableCatchesUpThroughASnapshot(t *testing.T) {
 	note := func(key string, value []byte) { changes[key] += fmt.Sprintf("%#v", value) }
 	table := must(client.Table(ctx, "t", 0, &quorum.TableOptions{Saved: saved, OnChange: note}))
 	want := map[string]string{"gone": "[]byte(nil)", "new": "[]byte{0x32}"}
-	if _, same := table.Get("same"); !maps.Equal(changes, want) || !same || table.Len() != 2 {
-		t.Errorf("got %v and %v", changes, table.State())
+	rows := must(table.State()).Rows
+	if _, same := rows["same"]; !maps.Equal(changes, want) || !same || len(rows) != 2 {
+		t.Errorf("got %v and %v", changes, rows)
 	}
 	if first := must(readAll(t, client, 0, quorum.Start{}))[0]; first.Next.Offset != 0 {
 		t.Errorf("the tail began with %v instead of the snapshot", first)
@@ -263,17 +265,10 @@ func TestNothingOutlivesItsTopic(t *testing.T) {
 	expect(t, err, quorum.ErrTopicReplaced)
 }
 
-// panicOf returns nil if the function returns.
-func panicOf(read func()) (err error) {
-	defer func() { err, _ = recover().(error) }()
-	read()
-	return nil
-}
-
 func TestAFailedTableServesItsRowsOnlyIfTheyMayBeStale(t *testing.T) {
 	client, ctx := quorumtest.Start(t).Connect(t), t.Context()
 	check(client.CreateTopic(ctx, "t", nil))
-	must(must(client.Producer(ctx, "t", nil)).Put(ctx, "k", nil))
+	must(must(client.Producer(ctx, "t", nil)).Put(ctx, "k", []byte("v")))
 	failed, closed := must(client.Table(ctx, "t", 0, nil)), must(client.Table(ctx, "t", 0, nil))
 	stale := must(client.Table(ctx, "t", 0, &quorum.TableOptions{StaleOK: true}))
 	closed.Close()
@@ -281,17 +276,46 @@ func TestAFailedTableServesItsRowsOnlyIfTheyMayBeStale(t *testing.T) {
 	<-failed.Done()
 	<-stale.Done()
 	failed.Close()
-	for _, read := range []func(*quorum.Table) bool{
-		func(table *quorum.Table) bool { _, found := table.Get("k"); return found },
-		func(table *quorum.Table) bool { return table.Len() == 1 },
-		func(table *quorum.Table) bool { return len(table.State().Rows) == 1 },
-		func(table *quorum.Table) bool { return len(maps.Collect(table.All())) == 1 },
+	for _, rowsOf := range []func(*quorum.Table) (int, error){
+		func(table *quorum.Table) (int, error) { v, _, err := table.Get("k"); return len(v), err },
+		(*quorum.Table).Len,
+		func(table *quorum.Table) (int, error) { s, err := table.State(); return len(s.Rows), err },
+		func(table *quorum.Table) (int, error) {
+			all, err := table.All()
+			return len(maps.Collect(all)), err
+		},
 	} {
-		expect(t, panicOf(func() { read(failed) }), failed.Err())
-		if !read(stale) || !read(closed) {
-			t.Error("the rows are gone")
+		rows, err := rowsOf(failed)
+		expect(t, err, failed.Err(), quorum.ErrNotFound)
+		if rows != 0 || must(rowsOf(stale)) != 1 || must(rowsOf(closed)) != 1 {
+			t.Error("only the failed table must lose its rows")
 		}
 	}
+}
+
+func TestASavedPositionBeyondTheEndOfTheLogIsGone(t *testing.T) {
+	client, ctx := quorumtest.Start(t).Connect(t), t.Context()
+	check(client.CreateTopic(ctx, "t", nil))
+	end := must(must(client.Producer(ctx, "t", nil)).Put(ctx, "k", nil)).Next
+	beyond := quorum.Position{TopicID: end.TopicID, Offset: 1000, LastEpoch: end.LastEpoch}
+	saved := quorum.TableState{Position: beyond}
+	_, err := client.Table(ctx, "t", 0, &quorum.TableOptions{Saved: saved})
+	expect(t, err, quorum.ErrRecordsGone)
+	must(client.Table(ctx, "t", 0, &quorum.TableOptions{Saved: quorum.TableState{Position: end}}))
+	must(readAll(t, client, 0, quorum.From(end)))
+	for _, untilEnd := range []bool{true, false} {
+		options := &quorum.TailOptions{Start: quorum.From(beyond), UntilEnd: untilEnd}
+		tails := client.TailMany()
+		tails.Add("t", 0, options)
+		expect(t, lastError(client.Tail(ctx, "t", 0, options)), quorum.ErrRecordsGone)
+		expect(t, lastError(tails.All(ctx)), quorum.ErrRecordsGone)
+	}
+}
+
+func lastError[T any](loop iter.Seq2[T, error]) (last error) {
+	for _, last = range loop {
+	}
+	return last
 }
 
 func TestOnlyForceAddsPartitionsToACompactedTopic(t *testing.T) {
@@ -341,7 +365,7 @@ func TestABatchThatExceedsAMessageAppearsWhole(t *testing.T) {
 	check(client.CreateTopic(ctx, "t", nil))
 	var table atomic.Pointer[quorum.Table]
 	table.Store(must(client.Table(ctx, "t", 0, &quorum.TableOptions{OnChange: func(string, []byte) {
-		if rows := table.Load().Len(); rows != 7 {
+		if rows := must(table.Load().Len()); rows != 7 {
 			t.Errorf("the table shows %d of 7 records", rows)
 		}
 	}})))

@@ -27,12 +27,12 @@ func (p partitioner) partitionOf(key []byte) uint32 {
 }
 
 // PartitionOfKey returns the partition of a key, as Quorum's other clients and Kafka's Java client
-// choose it. It panics if there are no partitions.
+// choose it. A count of 0, as in the zero value of [Owners], counts as 1.
 //
 // For a topic with key.partitioner=prefix, pass the key's first component: "acme" for "acme/db1".
 func PartitionOfKey(key []byte, partitions uint32) uint32 {
 	// Kafka drops the sign bit. The absolute value would give other partitions.
-	return (murmur2(key) & 0x7FFFFFFF) % partitions
+	return (murmur2(key) & 0x7FFFFFFF) % max(partitions, 1)
 }
 
 // murmur2 is MurmurHash2 of 32 bits with Kafka's seed.

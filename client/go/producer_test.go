@@ -31,6 +31,7 @@ func TestMurmur2AgreesWithKafka(t *testing.T) {
 	if got := PartitionOfKey([]byte("21"), 1000); got != 340 {
 		t.Errorf("got %d", got)
 	}
+	expectEqual(t, PartitionOfKey([]byte("21"), Owners{}.Partitions), 0)
 }
 
 type batchEntry = pb.AppendBatchRequest_Partition
@@ -203,7 +204,6 @@ func TestAppendsGatherAndABadOneFailsAlone(t *testing.T) {
 		}
 		close(g.opened)
 		expectError(t, p.Flush(ctx), ErrRefused)
-		expectError(t, p.Flush(ctx), nil)
 		g.batches.expect(t, "1/0/0 first", "1/0/1 abc", "1/0/4 dXe", "1/0/4 d", "1/0/5 X", "1/0/5 e")
 		if c := must(sent[2].Wait(ctx)); c.Offset != 3 || c.Next.Offset != 4 {
 			t.Errorf("got %v", c)
@@ -486,7 +486,7 @@ func TestFlushReportsAnUnknownOutcomeBeforeAnyRefusal(t *testing.T) {
 				<-p.Send(ctx, value(text)).Done()
 			}
 			expectError(t, p.Flush(ctx), ErrUnknown)
-			expectError(t, p.Flush(ctx), nil)
+			expectError(t, p.Close(ctx), ErrUnknown)
 		})
 	}
 }

@@ -227,6 +227,6 @@ func TestARecordCannotReachOrPinItsNeighbours(t *testing.T) {
 	must(0, machine.cursor.acceptBatch(read.GetRecords().Batches[0], false, machine))
 	clear(read.GetRecords().Batches[0].Records[0].Value)
 	expectEqual(t, string(machine.pending[2].Value), "3")
-	value, _ := table.Get("c")
+	value, _, _ := table.Get("c")
 	expectEqual(t, string(value), "3")
 }

@@ -46,7 +46,12 @@ func (s *Shard) Token() Token { return s.token }
 
 // Table returns the last value of each key. It has all records of earlier owners, and follows the
 // log, also for the records of other producers. Its rows are current only while the shard lives.
-func (s *Shard) Table() *Table { return s.table }
+func (s *Shard) Table() *ShardTable {
+	if s.table == nil {
+		return nil
+	}
+	return &ShardTable{s.table}
+}
 
 // Held reports whether the member may still act outside the log. Unlike the context, it reads the
 // clock, so it is right at once after a pause of the process. It is never true for two owners at

@@ -109,8 +109,8 @@ func TestAShardWritesSeveralKeysAndLeases(t *testing.T) {
 		want := map[string][]byte{"parent": {}, "lease": []byte("v")}
 		read := must(client.Table(ctx, "t", 0, nil))
 		defer read.Close()
-		for _, table := range []*quorum.Table{shard.Table(), read} {
-			if rows := table.State().Rows; !reflect.DeepEqual(rows, want) {
+		for _, table := range []*quorum.Table{shard.Table().Table, read} {
+			if rows := must(table.State()).Rows; !reflect.DeepEqual(rows, want) {
 				t.Errorf("got %q", rows)
 			}
 		}

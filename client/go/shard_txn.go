@@ -77,6 +77,9 @@ func (s *Shard) writeIfValue(
 }
 
 func (s *Shard) writeKeys(ctx context.Context, txn Txn) ([]KeyEntry, *Error) {
+	if len(txn.Puts)+len(txn.Deletes) == 0 {
+		return nil, invalid("a Txn needs at least one put or delete").with(ErrRefused)
+	}
 	w, b := s.writer, s.writer.buffer
 	kv := b.client.KVWith(w.at.topic, &KVOptions{Partition: &w.at.index})
 	write, failure := kv.newWrite(txn, &w.topicID)

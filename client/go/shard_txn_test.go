@@ -84,7 +84,7 @@ func TestACompareAndSetIsATxnWithTheGrantAsItsLastCondition(t *testing.T) {
 			entries {key: "k" deleted: true leader_epoch: 1 offset: 12}}`)
 		expectError(c.t, <-done, nil)
 		expectEqual(c.t, committed, Committed{"t", 1, 11, Position{7, 13, 1}})
-		expectEqual(c.t, rowsOf(c.owner.Table()), "a= ")
+		expectEqual(c.t, rowsOf(c.owner.table), "a= ")
 	})
 }
 

@@ -10,6 +10,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"google.golang.org/grpc/codes"
 )
 
 // ErrTableFull means that the rows of a table need more than [TableOptions.BytesMax], or those of a
@@ -29,9 +31,10 @@ type TableOptions struct {
 	// take as much again.
 	BytesMax int64
 	// Saved is an earlier [Table.State] of the same partition, from which the table continues.
+	// A position beyond the end of the log fails with [ErrRecordsGone].
 	Saved TableState
 	// StaleOK keeps the last rows of a failed table readable. Check [Table.Err] after each read that
-	// must be current. The table of a [Shard] always stays readable, because the shard ends with it.
+	// must be current. A [ShardTable] always stays readable.
 	StaleOK bool
 }
 
@@ -50,8 +53,8 @@ type TableState struct {
 // the table has not read, it drops all rows, because it may have missed tombstones.
 //
 // A table outlasts any outage, but fails for good if its topic is deleted or replaced, its access
-// is denied, or it is full. Its rows then grow stale, so Get, Len, All and State panic with the
-// failure. A program that watches [Table.Done] and goes on sets [TableOptions.StaleOK].
+// is denied, or it is full. Its rows then grow stale, so Get, Len, All and State return the
+// failure instead, unless [TableOptions.StaleOK] is set.
 type Table struct {
 	tracker
 	options TableOptions
@@ -121,7 +124,13 @@ func (c *Client) Table(
 	if !c.spawn(run) {
 		run()
 	}
-	if err := t.Sync(ctx); err != nil {
+	err := t.Sync(ctx)
+	if end := t.barrier.end.Offset; err == nil && orZero(options).Saved.Position.Offset > end {
+		// The table would wait for that offset, and skip the records that arrive until then.
+		err = t.describe(&Error{Code: codes.OutOfRange, cause: logEndsAt(end),
+			Message: "the saved state is not of this log; open the table without it"})
+	}
+	if err != nil {
 		t.Close()
 		return nil, err
 	}
@@ -146,28 +155,36 @@ func newTable(c *Client, at partitionName, options TableOptions) *Table {
 }
 
 // Get returns the value of a key, and whether it has one.
-func (t *Table) Get(key string) ([]byte, bool) {
+func (t *Table) Get(key string) (value []byte, found bool, err error) {
 	t.mutex.RLock()
 	defer t.mutex.RUnlock()
-	t.mustBeCurrent(t.err)
-	value, found := t.shown.Rows[key]
-	return value, found
+	if err := t.checkRead(t.err); err != nil {
+		return nil, false, err
+	}
+	value, found = t.shown.Rows[key]
+	return value, found, nil
 }
 
 // Len returns the number of keys.
-func (t *Table) Len() int {
+func (t *Table) Len() (int, error) {
 	t.mutex.RLock()
 	defer t.mutex.RUnlock()
-	t.mustBeCurrent(t.err)
-	return len(t.shown.Rows)
+	if err := t.checkRead(t.err); err != nil {
+		return 0, err
+	}
+	return len(t.shown.Rows), nil
 }
 
-// All returns the rows as they are when the loop begins, in the order of their keys.
-func (t *Table) All() iter.Seq2[string, []byte] {
+// All returns the rows as they are now, in the order of their keys.
+func (t *Table) All() (iter.Seq2[string, []byte], error) {
+	state, err := t.State()
+	return inKeyOrder(state.Rows), err
+}
+
+func inKeyOrder(rows map[string][]byte) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
-		all := t.State().Rows
-		for _, key := range slices.Sorted(maps.Keys(all)) {
-			if !yield(key, all[key]) {
+		for _, key := range slices.Sorted(maps.Keys(rows)) {
+			if !yield(key, rows[key]) {
 				return
 			}
 		}
@@ -176,11 +193,13 @@ func (t *Table) All() iter.Seq2[string, []byte] {
 
 // State returns a copy of the rows with their position, for [TableOptions.Saved] or for
 // [Writer.AppendIf].
-func (t *Table) State() TableState {
+func (t *Table) State() (TableState, error) {
 	t.mutex.RLock()
 	defer t.mutex.RUnlock()
-	t.mustBeCurrent(t.err)
-	return TableState{t.shown.Position, maps.Clone(t.shown.Rows)}
+	if err := t.checkRead(t.err); err != nil {
+		return TableState{}, err
+	}
+	return TableState{t.shown.Position, maps.Clone(t.shown.Rows)}, nil
 }
 
 // Sync waits until the table has every append that was acknowledged before the call. It needs a
@@ -330,7 +349,7 @@ func (t *Table) swap(position Position) {
 			t.options.OnChange(key, nil)
 		}
 	}
-	for key, value := range t.All() {
+	for key, value := range inKeyOrder(t.shown.Rows) {
 		if old := before[key]; old == nil || !bytes.Equal(old, value) {
 			t.options.OnChange(key, value)
 		}

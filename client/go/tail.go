@@ -44,9 +44,11 @@ type Start struct {
 }
 
 // From starts at a saved position. To carry one over a restore, give it the restored topic's id.
+// A position beyond the end of the log fails with [ErrRecordsGone].
 func From(position Position) Start { return Start{position: &position} }
 
-// FromOffset starts at an offset. If the log is shorter, the tail waits for it.
+// FromOffset starts at an offset. If the log is shorter, the tail waits for it, and skips the
+// records below it. So continue with [From] instead.
 func FromOffset(offset int64) Start { return From(Position{Offset: offset}) }
 
 // FromTime starts at the first batch that a leader has appended at or after that time.
@@ -241,7 +243,9 @@ func (s *streams) read(ctx context.Context) (failure *Error) {
 		s.heard = s.heard || message.GetProgress().GetStalled() == nil
 		s.pace.read(isBehind(message))
 		r.setPace(s.pace)
-		if err := s.cursor.accept(message, s.to); err != nil {
+		if err := s.cursor.accept(message, s.to); err == errDoubted {
+			return &Error{Code: codes.Unavailable, Message: err.Error()}
+		} else if err != nil {
 			return &Error{Code: codes.Aborted, cause: err}
 		}
 		if s.cursor.done() {

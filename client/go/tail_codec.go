@@ -6,11 +6,10 @@ package quorum
 
 import (
 	"bytes"
+	"fmt"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/encoding"
-	protocodec "google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
 )
@@ -33,8 +32,18 @@ type plainRequests struct{}
 // Name is empty, so that the content type stays "application/grpc".
 func (plainRequests) Name() string { return "" }
 
+// Marshal does not use gRPC's registry of codecs, because a program may replace its entries.
 func (plainRequests) Marshal(request any) (mem.BufferSlice, error) {
-	return encoding.GetCodecV2(protocodec.Name).Marshal(request)
+	message, ok := request.(proto.Message)
+	if !ok {
+		return nil, errReplacedMessage(request)
+	}
+	data, err := proto.Marshal(message)
+	return mem.BufferSlice{mem.SliceBuffer(data)}, err
+}
+
+func errReplacedMessage(message any) error {
+	return fmt.Errorf("an interceptor has replaced the library's message with a %T", message)
 }
 
 type tailCodec struct{ plainRequests }
@@ -44,10 +53,13 @@ var withTailCodec = grpc.ForceCodecV2(tailCodec{})
 func (tailCodec) Unmarshal(pieces mem.BufferSlice, to any) error {
 	buffer := pieces.MaterializeToBuffer(mem.DefaultBufferPool())
 	defer buffer.Free()
-	if many, isMany := to.(*pb.TailManyResponse); isMany {
-		return unmarshalTailMany(buffer.ReadOnlyData(), many)
+	switch to := to.(type) {
+	case *pb.TailManyResponse:
+		return unmarshalTailMany(buffer.ReadOnlyData(), to)
+	case *pb.TailResponse:
+		return unmarshalTail(buffer.ReadOnlyData(), to)
 	}
-	return unmarshalTail(buffer.ReadOnlyData(), to.(*pb.TailResponse))
+	return errReplacedMessage(to)
 }
 
 func unmarshalTailMany(data []byte, to *pb.TailManyResponse) error {

@@ -40,6 +40,11 @@ func progressAt(offset, epoch int64) *pb.TailResponse {
 		Progress: &pb.TailResponse_Progress{NextOffset: &offset, TopicId: new(uint64(7))}}}
 }
 
+// endingAt is the first message of a node whose log ends there.
+func endingAt(offset int64) *pb.TailResponse {
+	return parse[pb.TailResponse](fmt.Sprintf("progress {high_watermark: %d}", offset))
+}
+
 func resetTo(reset *pb.TailResponse_Reset) *pb.TailResponse {
 	return &pb.TailResponse{LastEpoch: new(int64(1)), Message: &pb.TailResponse_Reset_{Reset_: reset}}
 }
@@ -79,6 +84,13 @@ var tailCases = map[string]struct {
 		{recordAt(1, "a", ""), progressAt(3, 2), nodeError(codes.Unavailable, "CREDENTIAL_EXPIRED")},
 		{recordAt(1, "a", ""), recordAt(3, "b", ""), recordAt(10, "beyond", "")},
 	}, "ab", nil, "1@1 of 7,3@2 of 7"},
+	"a node that lags behind the position is left": {From(Position{7, 9, 1}), [][]any{
+		{endingAt(3)}, {endingAt(10), recordAt(9, "a", "")},
+	}, "a", nil, "9@1 of 7,9@1 of 7"},
+	"a position beyond the leader's log is gone": {From(Position{7, 9, 1}), [][]any{{endingAt(3)}},
+		"", ErrRecordsGone, "9@1 of 7,9@1 of 7"},
+	"a mere offset is waited for": {FromOffset(9), [][]any{{endingAt(3), recordAt(9, "a", "")}},
+		"a", nil, "9@0 of 0"},
 	"a snapshot goes on at its token": {Start{}, [][]any{
 		{snapshotUpTo(8), inSnapshot(2, "a", ""), stopping},
 		{inSnapshot(5, "b", ""), snapshotEnd, stopping},
@@ -137,7 +149,7 @@ func TestTailTellsResetsAndSnapshotsInOrder(t *testing.T) {
 }
 
 func rowsOf(table *Table) (text string) {
-	for key, value := range table.All() {
+	for key, value := range must(table.All()) {
 		text += key + "=" + string(value) + " "
 	}
 	return text

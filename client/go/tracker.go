@@ -69,12 +69,13 @@ func (t *tracker) failure() error {
 	return t.err
 }
 
-// mustBeCurrent guards the reads that cannot return an error. A close is no failure, because the
-// program knows of it.
-func (t *tracker) mustBeCurrent(end error) {
-	if end != nil && !t.staleOK && !errors.Is(end, ErrClosed) {
-		panic(fmt.Errorf("%w; the %s has stopped, so reading it needs the option StaleOK", end, t.kind))
+// checkRead takes the end of the reader, or nil. A close is no failure, because the program knows
+// of it.
+func (t *tracker) checkRead(end error) error {
+	if t.staleOK || errors.Is(end, ErrClosed) {
+		return nil
 	}
+	return end
 }
 
 func (t *tracker) sync(ctx context.Context) error {

@@ -67,7 +67,7 @@ func (l library) work(topic string, job loop.Job, p *loop.Progress) error {
 		return p.Calls(job, func(int) (int, error) {
 			table := must(l.client.Table(ctx, topic, 0, nil))
 			defer table.Close()
-			return table.Len(), nil
+			return table.Len()
 		})
 	case "list":
 		return p.Calls(job, func(int) (int, error) {

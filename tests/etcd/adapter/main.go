@@ -65,8 +65,11 @@ func main() {
 	fmt.Println("ready at revision", s.store.kv.Rev(), "after", time.Since(began))
 	for ; s.machine.Err() == nil; time.Sleep(250 * time.Millisecond) {
 		var due bool
-		s.machine.View(func() { due = s.store.earliest <= time.Now().UnixMilli() })
-		if due {
+		err := s.machine.View(func() error {
+			due = s.store.earliest <= time.Now().UnixMilli()
+			return nil
+		})
+		if err == nil && due {
 			_, _ = s.machine.Propose(ctx, nil)
 		}
 	}
@@ -103,8 +106,10 @@ func (s *server) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespon
 		return nil, rpctypes.ErrGRPCTimeout
 	}
 	var answer *pb.RangeResponse
-	var err error
-	s.machine.View(func() { answer, _, err = txn.Range(ctx, quiet, s.store.kv, r, true) })
+	err := s.machine.View(func() (err error) {
+		answer, _, err = txn.Range(ctx, quiet, s.store.kv, r, true)
+		return err
+	})
 	return answer, cmp.Or(etcdErrors[err], err)
 }
 
@@ -166,8 +171,11 @@ func (s *server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 
 func (s *server) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
 	status := &pb.StatusResponse{Header: s.store.header(), Version: version.Version, Leader: 1}
-	s.machine.View(func() { status.DbSize = s.store.backend.Size() })
-	return status, nil
+	err := s.machine.View(func() error {
+		status.DbSize = s.store.backend.Size()
+		return nil
+	})
+	return status, err
 }
 
 func (s *server) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {

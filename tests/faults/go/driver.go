@@ -327,7 +327,8 @@ func table(ctx context.Context, client *quorum.Client) error {
 		return err
 	}
 	view := func() string {
-		rows := table.State().Rows
+		state, _ := table.State() // With StaleOK, it cannot fail.
+		rows := state.Rows
 		return cmp.Or(string(rows["a"]), "-") + " " + cmp.Or(string(rows["b"]), "-")
 	}
 	for shown := ""; table.Err() == nil && await(ctx, time.After(millis("poll"))); {

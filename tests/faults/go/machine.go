@@ -87,9 +87,13 @@ func machine(ctx context.Context, client *quorum.Client) error {
 			if err := m.Sync(ctx); err != nil {
 				return err
 			}
-			m.View(func() {
+			err := m.View(func() error {
 				say("synced", state.Count, crc32.Update(state.CRC, crc32.IEEETable, state.bytes))
+				return nil
 			})
+			if err != nil {
+				return err
+			}
 		case happened(bursts):
 			for range options["burst"] {
 				i++

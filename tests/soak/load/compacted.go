@@ -165,7 +165,11 @@ func (t *compactedTopic) check(client *quorum.Client) {
 			return err
 		})
 		table.Close()
-		rows := table.State().Rows
+		state, err := table.State()
+		if err != nil {
+			log.Fatalf("%s:%d: %v", t.name, partition, err)
+		}
+		rows := state.Rows
 		t.checkRows(partition, rows)
 		last := highest(rows)
 		if len(numbers) == 0 || last > t.sent[partition] {

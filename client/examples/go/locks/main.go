@@ -56,8 +56,13 @@ func (s server) put(w http.ResponseWriter, r *http.Request) {
 func (s server) get(w http.ResponseWriter, r *http.Request) {
 	var held lease
 	err := s.machine.Sync(r.Context())
-	s.machine.View(func() { held = s.state.Leases[r.PathValue("lock")] })
-	respond(w, held, cmp.Or(err, s.machine.Err()))
+	if err == nil {
+		err = s.machine.View(func() error {
+			held = s.state.Leases[r.PathValue("lock")]
+			return nil
+		})
+	}
+	respond(w, held, err)
 }
 
 func respond(w http.ResponseWriter, held lease, err error) {
@@ -74,12 +79,13 @@ func respond(w http.ResponseWriter, held lease, err error) {
 func (s server) expire(ctx context.Context) {
 	for now := range time.Tick(250 * time.Millisecond) {
 		overdue := false
-		s.machine.View(func() {
+		err := s.machine.View(func() error {
 			for _, held := range s.state.Leases {
 				overdue = overdue || held.Expires.Before(now)
 			}
+			return nil
 		})
-		if overdue {
+		if err == nil && overdue {
 			s.machine.Propose(ctx, nil) // The next tick retries after an error.
 		}
 	}
@@ -94,8 +100,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	// This program watches Done and checks Err, so a View after a failure need not panic.
-	machine, err := client.Machine(ctx, "locks", 0, state, &quorum.MachineOptions{StaleOK: true})
+	machine, err := client.Machine(ctx, "locks", 0, state, nil)
 	if err != nil {
 		log.Fatal(err)
 	}
