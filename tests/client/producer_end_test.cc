@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <functional>
+#include <future>
 #include <memory>
 #include <string>
 #include <thread>
@@ -107,16 +108,18 @@ TEST_F(ProducerTest, Close_WaitsForTheRetriesOfCallbacks) {
   node_.append.Always(
       [](grpc::ServerContext* context, auto...) { return HangUntilCancelled(context); });
   std::atomic<int> calls{0};
+  std::promise<void> closed;
+  const std::future<void> close_returned = closed.get_future();
   std::function<void(AppendOutcome)> retry;
   Producer producer(*client_);
   retry = [&](const AppendOutcome&) {
-    // Gives a Close that does not wait the time to return.
-    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    EXPECT_EQ(close_returned.wait_for(std::chrono::milliseconds(20)), std::future_status::timeout);
     if (++calls < 4) producer.Append(SpecOf("v"), retry);
   };
   producer.Append(SpecOf("v"), retry);
   ASSERT_TRUE(node_.append.Await(1));
   producer.Close(Duration(0));
+  closed.set_value();
   EXPECT_EQ(calls, 4);
 }
 
