@@ -173,7 +173,7 @@ int64_t TimeOfBatch(const ShardContext& context, const LeaderSessions& sessions,
       leader != nullptr && context.now - leader->since < context.config.raft.election_timeout;
   if (!is_new || behind.size() + unheard < majority) return own;
   if (!behind.empty()) return behind.back();
-  // Voters of 0.2.0 name their clocks only in their Fetches.
+  // Too few voters have named their clocks to confirm this one.
   return starts_epoch ? 0 : own;
 }
 
