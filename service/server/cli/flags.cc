@@ -429,8 +429,6 @@ constexpr char kFlagsHeading[] =
 }  // namespace
 
 std::vector<Flag> TlsFlags(Flags* flags) {
-  using AccessMode;
-  using TlsMode;
   SecurityConfig& security = flags->security;
   return {
       TextFlag("peer_listen_address", &security.peer_listen_address, IsListenAddressOrEmpty,
