@@ -61,6 +61,9 @@ absl::Status CheckSignature(const KeySet& keys, const nlohmann::json& header,
       return absl::OkStatus();
     }
   }
+  for (const SkippedKey& key : keys.skipped()) {
+    if (key.kid == kid && candidates.empty()) return RefuseJwt(kUnknownKeyPrefix, key.ToString());
+  }
   // An issuer may give a new key the `kid` of the old one, so a wrong signature counts too.
   return RefuseJwt(kUnknownKeyPrefix, "the node has no key with the JWT's `kid` '",
                    text::Shown(kid.substr(0, kShownKidBytesMax)), "'",

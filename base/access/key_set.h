@@ -31,19 +31,32 @@ struct VerifyingKey {
   bool VerifySignature(absl::string_view text, absl::string_view signature) const;
 };
 
+struct SkippedKey {
+  std::string kid;
+  // Meant to follow "because".
+  std::string reason;
+
+  // "the key 'KID' is skipped, because REASON"
+  std::string ToString() const;
+};
+
 class KeySet {
  public:
-  // Accepts RSA keys of at least 2,048 bits and P-256 keys, and skips all others. INVALID_ARGUMENT
-  // if the text is not a JWKS, or has keys of which none is usable. `{"keys":[]}` is valid. An
-  // error's message is meant to follow the file's name: "is no JSON".
+  // Accepts RSA keys of at least 2,048 bits and P-256 keys, and skips all others. Their numbers may
+  // be in base64url or base64, and a null member counts as absent. INVALID_ARGUMENT if the text is
+  // not a JWKS, or has keys of which none is usable. `{"keys":[]}` is valid. An error's message is
+  // meant to follow the file's name: "is no JSON".
   static absl::StatusOr<KeySet> Parse(absl::string_view text);
 
   // Keys may share a `kid` (RFC 7517, section 4.5). A key without a `kid` has the empty one.
   std::vector<const VerifyingKey*> Find(const std::string& kid) const;
   size_t size() const { return keys_.size(); }
+  // The first hundred, in the order of the file.
+  const std::vector<SkippedKey>& skipped() const { return skipped_; }
 
  private:
   std::multimap<std::string, VerifyingKey> keys_;
+  std::vector<SkippedKey> skipped_;
 };
 
 }  // namespace quorum::access

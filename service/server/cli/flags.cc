@@ -457,8 +457,8 @@ std::vector<Flag> TlsFlags(Flags* flags) {
                "[stable] With --tls-dir: a JWKS file with the keys that sign the JWTs of clients. "
                "The node reads it again each second. Needs --jwt-issuer and --jwt-audience. The "
                "file may have 1 MiB, 32 levels of nesting and no duplicate members. Keys that are "
-               "not for RS256 or ES256 signatures are skipped. If keys share a kid, the node tries "
-               "each."),
+               "not for RS256 or ES256 signatures are skipped with a warning. If keys share a kid, "
+               "the node tries each."),
       ParsedFlag(
           "jwt_kube_api", &flags->jwt_kube_api, ParseHttpsUrl,
           "[stable] In place of --jwt-keys-file: the apiserver of Kubernetes, as "

@@ -90,8 +90,9 @@ std::shared_ptr<transport::Authorizer> MakeAuthorizer(const Front::Parts& parts)
   // A node whose file is faulty from the start refuses each JWT for its key.
   authorizer->state().SetJwts(
       std::make_shared<const access::JwtVerifier>(access::KeySet(), claims));
-  security->WatchJwtKeys([weak = std::weak_ptr(authorizer), claims](const std::string& text) {
-    absl::StatusOr<access::KeySet> keys = access::KeySet::Parse(text);
+  security->WatchJwtKeys([weak = std::weak_ptr(authorizer), claims,
+                          &config](const std::string& text) {
+    absl::StatusOr<access::KeySet> keys = ParseKeysAndWarn(config.jwt_keys_file, text);
     if (!keys.ok()) return keys.status();
     if (const std::shared_ptr<transport::Authorizer> open = weak.lock()) {
       open->state().SetJwts(std::make_shared<const access::JwtVerifier>(*std::move(keys), claims));

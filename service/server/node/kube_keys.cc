@@ -11,6 +11,7 @@
 #include "base/access/key_set.h"
 #include "base/check.h"
 #include "base/http/apiserver.h"
+#include "service/server/node/node_security.h"
 
 namespace quorum::server {
 namespace {
@@ -77,7 +78,7 @@ absl::StatusOr<bool> KubeKeys::Fetch() {
         http::ExplainApiRefusal(*reply, "the ClusterRole system:service-account-issuer-discovery"));
   }
   if (!in_use_.empty() && reply->body == in_use_) return false;
-  absl::StatusOr<access::KeySet> keys = access::KeySet::Parse(reply->body);
+  absl::StatusOr<access::KeySet> keys = ParseKeysAndWarn(kKubeKeysPath, reply->body);
   if (!keys.ok()) {
     return absl::UnavailableError(absl::StrCat("the answer ", keys.status().message()));
   }

@@ -288,13 +288,23 @@ CredentialStats NodeSecurity::Stats() const {
   return stats;
 }
 
+absl::StatusOr<access::KeySet> ParseKeysAndWarn(const std::string& source,
+                                                const std::string& keys) {
+  absl::StatusOr<access::KeySet> set = access::KeySet::Parse(keys);
+  if (!set.ok()) return set;
+  for (const access::SkippedKey& key : set->skipped()) {
+    LOG(WARNING) << text::Escaped(source) << ": " << key.ToString();
+  }
+  return set;
+}
+
 std::optional<FatalError> CheckSecurityFiles(const ServeConfig& config) {
   const SystemClock clock;
   ASSIGN_OR_RETURN(const auto security, NodeSecurity::Load(config, clock, /*pause=*/nullptr));
   if (security == nullptr || config.security->jwt_keys_file.empty()) return std::nullopt;
   const std::string& path = config.security->jwt_keys_file;
   const absl::StatusOr<std::string> keys = tls::ReadCredentialFile(path);
-  return AsConfigError(keys.ok() ? AboutFile(path, access::KeySet::Parse(*keys).status())
+  return AsConfigError(keys.ok() ? AboutFile(path, ParseKeysAndWarn(path, *keys).status())
                                  : keys.status());
 }
 

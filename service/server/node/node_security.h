@@ -16,6 +16,8 @@
 
 #include "absl/base/thread_annotations.h"
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "base/access/key_set.h"
 #include "base/fatal_error.h"
 #include "base/ids.h"
 #include "base/mutex.h"
@@ -112,6 +114,9 @@ class NodeSecurity {
 
   LoopThread thread_{&clock_, [this] { return Round(); }};
 };
+
+// As KeySet::Parse, and logs a warning for each key that is skipped. `source` is for the log.
+absl::StatusOr<access::KeySet> ParseKeysAndWarn(const std::string& source, const std::string& keys);
 
 // For --check-config: the checks of NodeSecurity::Load, and that of --jwt-keys-file.
 std::optional<FatalError> CheckSecurityFiles(const ServeConfig& config);

@@ -222,18 +222,20 @@ std::string FaultOfKeys(const std::string& text) {
 TEST(KeySetTest, KeysOfOtherKindsAndPurposesAreSkipped) {
   const std::string rsa = RsaSigner().Jwk("");
   const std::string ec = EcSigner().Jwk("");
-  for (const std::string& other : {
-           Signer(1024).Jwk(""),
-           absl::StrReplaceAll(rsa, {{R"("e":"AQAB")", R"("e":"AQ")"}}),
-           absl::StrReplaceAll(rsa, {{R"("n":")", R"("n":"!)"}}),
-           RsaSigner().Jwk(R"("use":"enc",)"),
-           RsaSigner().Jwk(R"("alg":"PS256",)"),
-           EcSigner().Jwk(R"("key_ops":["encrypt"],)"),
-           absl::StrReplaceAll(ec, {{"P-256", "P-384"}}),
-           absl::StrReplaceAll(ec, {{R"("x":)", R"("y":)"}, {R"("y":)", R"("x":)"}}),
-           std::string(R"({"kty":"oct","k":"c2VjcmV0"})"),
-           std::string("7"),
+  for (const auto& [other, reason] : std::vector<std::pair<std::string, std::string>>{
+           {Signer(1024).Jwk(""), "it has 1024 bits"},
+           {absl::StrReplaceAll(rsa, {{R"("e":"AQAB")", R"("e":"AQ")"}}), "a safe RSA key"},
+           {absl::StrReplaceAll(rsa, {{R"("e":"AQAB")", R"("e":null)"}}), "no string `e`"},
+           {absl::StrReplaceAll(rsa, {{R"("n":")", R"("n":"!)"}}), "`n` is neither"},
+           {RsaSigner().Jwk(R"("use":"enc",)"), "`use`"},
+           {RsaSigner().Jwk(R"("alg":"PS256",)"), "`alg`"},
+           {EcSigner().Jwk(R"("key_ops":["encrypt"],)"), "`key_ops`"},
+           {absl::StrReplaceAll(ec, {{"P-256", "P-384"}}), "`crv`"},
+           {absl::StrReplaceAll(ec, {{R"("x":)", R"("y":)"}, {R"("y":)", R"("x":)"}}), "valid EC"},
+           {R"({"kty":"oct","k":"c2VjcmV0"})", "`kty`"},
+           {"7", "`kty`"},
        }) {
+    EXPECT_THAT(FaultOfKeys(Jwks(other)), testing::HasSubstr(reason)) << other;
     EXPECT_THAT(FaultOfKeys(Jwks(other)), testing::HasSubstr("no usable key")) << other;
     EXPECT_EQ(KeySet::Parse(Jwks(absl::StrCat(other, ",", ec))).value().size(), 1u) << other;
     EXPECT_EQ(ERR_peek_error(), 0u);

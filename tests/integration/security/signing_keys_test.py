@@ -3,6 +3,7 @@
 usage: signing_keys_test.py QUORUMD QUORUMCTL
 """
 
+import base64
 import json
 import subprocess
 import time
@@ -13,6 +14,7 @@ from gate_support import Outcome, audit_lines, call, end_of, open_stream
 from local_cluster import wait_until
 from mock_apiserver import MockApiserver
 from secured_case import SecuredCase
+from tls_support import log_of
 
 UNKNOWN_KEY = "unknown_signing_key"
 
@@ -46,6 +48,28 @@ class KeyFileTest(KeysCase):
         for kid in ("first", "twin"):
             token = issuer.token("api", kid=kid, header={"kid": "first"})
             self.assertEqual(self.caller(token).response.principal, "jwt:api")
+
+    def test_a_key_may_be_in_base64_and_have_null_members(self) -> None:
+        issuer = self.make().issuer
+        issuer.add_key("rsa", "RS256")
+        for key, name in ((issuer.keys["rsa"], "n"), (issuer.keys["first"], "x")):
+            number = base64.urlsafe_b64decode(key[name] + "==")
+            key.update({name: base64.b64encode(number).decode(), "use": None, "key_ops": None})
+        issuer.publish("first", "rsa")
+        self.cluster.start()
+        for kid in issuer.keys:
+            self.assertEqual(self.caller(issuer.token("api", kid=kid)).reason, "OK", kid)
+
+    def test_a_skipped_key_is_named_with_its_reason(self) -> None:
+        issuer = self.make().issuer
+        issuer.add_key("other")
+        issuer.keys["other"]["use"] = "enc"
+        issuer.publish("first", "other")
+        self.cluster.start()
+        skipped = "the key 'other' is skipped, because its `use` does not allow sig"
+        self.assertIn(skipped, log_of(self.cluster, 1))
+        self.assertIn(skipped, self.caller(issuer.token("api", kid="other")).message)
+        self.assertIn(skipped, self.findings())
 
     def test_only_the_limit_of_the_headers_bounds_a_token(self) -> None:
         self.make().start()
