@@ -7,6 +7,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
 #include "base/access/strict_json.h"
@@ -77,11 +78,19 @@ std::optional<int64_t> MillisecondsOf(const nlohmann::json* claim) {
       std::clamp(claim->get<double>() * 1000, 0.0, static_cast<double>(kExpiryMsMax)));
 }
 
+// An unauthenticated caller is not told the right issuers.
+absl::Status RefuseIssuer(const std::string& issuer, const JwtClaims& wanted, bool is_signed) {
+  if (issuer.empty()) return RefuseJwt("the JWT has no string as its issuer (`iss`)");
+  if (wanted.issuers_follow_keys) {
+    return RefuseJwt(kUnknownKeyPrefix, "the node has no key for the JWT's issuer (`iss`) '",
+                     text::Shown(issuer), "'");
+  }
+  return RefuseJwt("the issuer (`iss`) of the JWT is not ",
+                   is_signed ? absl::StrJoin(wanted.issuers, " or ") : "the node's --jwt-issuer");
+}
+
 absl::StatusOr<Identity> JudgeClaims(const nlohmann::json& claims, const JwtClaims& wanted,
                                      int64_t now_ms) {
-  if (TextMember(claims, "iss") != wanted.issuer) {
-    return RefuseJwt("the issuer (`iss`) of the JWT is not ", wanted.issuer);
-  }
   const nlohmann::json* audience = FindMember(claims, "aud");
   if (audience == nullptr || !HoldsText(*audience, wanted.audience)) {
     return RefuseJwt("the audience (`aud`) of the JWT does not contain ", wanted.audience);
@@ -127,12 +136,11 @@ absl::StatusOr<Identity> JwtVerifier::VerifyUncached(absl::string_view token,
   if (!signature.ok() && !IsUnknownKey(signature)) return signature;
   const absl::StatusOr<nlohmann::json> claims = ParsePart(parts[1], "payload");
   if (!claims.ok()) return claims.status();
-  if (!signature.ok()) {
-    // The key of another issuer will never arrive. An unauthenticated caller is not told the right
-    // issuer.
-    if (TextMember(*claims, "iss") == wanted_.issuer) return signature;
-    return RefuseJwt("the issuer (`iss`) of the JWT is not the node's --jwt-issuer");
+  const std::string issuer = TextMember(*claims, "iss");
+  if (issuer.empty() || !wanted_.issuers.contains(issuer)) {
+    return RefuseIssuer(issuer, wanted_, /*is_signed=*/signature.ok());
   }
+  if (!signature.ok()) return signature;
   return JudgeClaims(*claims, wanted_, now_ms);
 }
 

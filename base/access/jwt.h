@@ -31,10 +31,13 @@ inline constexpr size_t kCachedJwtsMax = 10'000;
 
 // The claims that a token must have.
 struct JwtClaims {
-  // Equals `iss`.
-  std::string issuer;
+  // One of them equals `iss`.
+  std::set<std::string> issuers;
   // Is `aud`, or one of its entries.
   std::string audience;
+  // The issuers come with the keys. A token of another issuer then counts as one of an unknown key,
+  // because a newer key set may bring its issuer.
+  bool issuers_follow_keys = false;
 };
 
 // Whether a token was refused because no key verifies it, which a newer key set may change.
@@ -46,7 +49,7 @@ class JwtVerifier {
       : keys_(std::move(keys)), wanted_(std::move(wanted)), cached_max_(cached_max) {}
 
   // Returns `jwt:SUBJECT` with the expiry, or UNAUTHENTICATED with the reason. Of the token, the
-  // message shows at most the `kid` and the expiry. `now_ms` is Unix time.
+  // message shows at most the `kid`, the issuer and the expiry. `now_ms` is Unix time.
   absl::StatusOr<Identity> Verify(absl::string_view token, int64_t now_ms) const;
 
   size_t CountCached() const;

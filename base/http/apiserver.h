@@ -21,7 +21,8 @@ inline constexpr char kAccountDir[] = "/var/run/secrets/kubernetes.io/serviceacc
 // URL.
 bool IsKubernetesName(const std::string& text);
 
-// The claim `iss` of the account's token, which the tokens of all other accounts have too.
+// The claim `iss` of the account's token. Other tokens have it too, except while the issuer
+// changes.
 absl::StatusOr<std::string> ReadAccountIssuer(const std::string& account_dir);
 
 // `account_dir` holds the files token and ca.crt. A request with a `body` is a POST.

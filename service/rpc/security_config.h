@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <set>
 #include <string>
 
 #include "base/time.h"
@@ -57,7 +58,7 @@ struct SecurityConfig {
   bool client_certificates_required = false;
   // All three are empty, or none.
   std::string jwt_keys_file;
-  std::string jwt_issuer;
+  std::set<std::string> jwt_issuers;
   std::string jwt_audience;
   AccessMode access = AccessMode::kEnforce;
   TlsMode tls_mode = TlsMode::kAll;

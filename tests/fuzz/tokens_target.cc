@@ -37,7 +37,7 @@ absl::StatusOr<access::Identity> Identify(absl::string_view header) {
   static const access::JwtVerifier verifier(
       access::KeySet::Parse(absl::StrCat(R"({"keys":[)", Issuer().Jwk(R"("kid":"k1",)"), "]}"))
           .value(),
-      {"issuer", "quorum"}, 16);
+      {{"issuer"}, "quorum"}, 16);
   absl::StatusOr<access::Identity> identity = IdentifyBearer(header, &table, &verifier, kNowMs);
   CHECK_LE(verifier.CountCached(), 16u);
   if (!identity.ok()) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -59,7 +60,14 @@ std::optional<FatalError> AddFlag(const std::vector<std::string>& arguments, siz
 
 std::optional<FatalError> SetFlags(const PlacedSettings& settings, Flags* flags) {
   const std::vector<Flag> table = AllFlags(flags);
+  std::map<std::string, std::string> last_paths;
   for (const PlacedSetting& setting : settings) {
+    // A value that overrides a flag file must not leave the file's issuers trusted.
+    if (std::exchange(last_paths[setting.name], setting.path) != setting.path) {
+      for (const Flag& flag : table) {
+        if (flag.repeats && flag.name == setting.name) flag.set("");
+      }
+    }
     // The whole configuration stands in the files that the command line names.
     std::optional<FatalError> error =
         setting.name == "flagfile"

@@ -4,8 +4,9 @@
 //   quorumd VERB [ARGUMENT...] [--name=value | --name value | --name | --noname]...
 //
 // A '-' in a flag's name is the same as '_'. `--flagfile=PATH` reads flags from a file
-// (flag_file.h). If a flag is set several times, the last setting counts. Without a verb, `serve`
-// is run.
+// (flag_file.h). If a flag is set several times, the last setting counts. For a flag that
+// repeats, all settings of the last place count: a flag file, or the command line. Without a verb,
+// `serve` is run.
 //
 // The parser looks into the data directory if a flag file has a doubtful value.
 //

@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
@@ -117,6 +118,18 @@ Flag TextFlag(const char* name, std::string* field, bool (*accepts)(const std::s
     return *field = text;
   };
   return {name, "string", help, *field, set};
+}
+
+Flag RepeatedFlag(const char* name, std::set<std::string>* field, const char* help) {
+  const auto set = [field](const std::string& text) -> std::optional<std::string> {
+    if (text.empty()) {
+      field->clear();
+    } else {
+      field->insert(text);
+    }
+    return absl::StrJoin(*field, " ");
+  };
+  return {.name = name, .type = "string", .help = help, .set = set, .repeats = true};
 }
 
 Flag RangeFlag(const char* name, int64_t initial, std::function<void(int64_t)> store, int64_t low,

@@ -13,6 +13,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -36,6 +37,8 @@ struct Flag {
   // The subcommands (verbs) that use it, separated by spaces. The others accept it too, and ignore
   // it.
   std::string verbs = {};
+  // Each value adds to the earlier ones, and the empty value removes them.
+  bool repeats = false;
 };
 
 // The normal form of each value that was set, by the name of its flag.
@@ -46,6 +49,7 @@ Flag UnsignedFlag(const char* name, uint64_t* field, const char* help);
 Flag TextFlag(const char* name, std::string* field, const char* help);
 Flag TextFlag(const char* name, std::string* field, bool (*accepts)(const std::string&),
               const char* help);
+Flag RepeatedFlag(const char* name, std::set<std::string>* field, const char* help);
 Flag RangeFlag(const char* name, int64_t initial, std::function<void(int64_t)> store, int64_t low,
                int64_t high, const char* help);
 

@@ -463,11 +463,15 @@ std::vector<Flag> TlsFlags(Flags* flags) {
           "jwt_kube_api", &flags->jwt_kube_api, ParseHttpsUrl,
           "[stable] In place of --jwt-keys-file: the apiserver of Kubernetes, as "
           "https://HOST:PORT. The node fetches the keys of its service accounts from there. It "
-          "polls them every 10 s, and caches them during outages. A JWT with an unknown key "
+          "polls them every 10 s, and saves them in the data directory for outages. A node without "
+          "keys is not ready. A JWT with an unknown key "
           "triggers a fetch, and gets a retriable error until the apiserver answers."),
-      TextFlag("jwt_issuer", &security.jwt_issuer,
-               "[stable] With --tls-dir: the claim iss that a JWT must have. Default with "
-               "--jwt-kube-api: that of the token in --kube-account-dir."),
+      RepeatedFlag("jwt_issuer", &security.jwt_issuers,
+                   "[stable] With --tls-dir: the claim iss that a JWT must have. Repeat the flag, "
+                   "in one flag file or on the command line, to accept several issuers. They share "
+                   "their keys, and equal subjects are one principal. Default with --jwt-kube-api: "
+                   "the issuers of the apiserver's discovery document and of the token in "
+                   "--kube-account-dir, and former ones for two days."),
       TextFlag("jwt_audience", &security.jwt_audience,
                "[stable] With --tls-dir: the audience that the claim aud of a JWT must contain."),
       ChoiceFlag("access", &security.access,

@@ -151,23 +151,24 @@ std::optional<FatalError> ReadJwtFlags(const Flags& flags, ServeConfig* config,
   if (from_kube && !security->jwt_keys_file.empty()) {
     return ConfigError(kBadFlag, "--jwt-keys-file and --jwt-kube-api exclude each other.");
   }
-  if (from_kube && security->jwt_issuer.empty()) {
+  const bool follows = from_kube && security->jwt_issuers.empty();
+  if (follows) {
     const absl::StatusOr<std::string> own = http::ReadAccountIssuer(flags.kube_account_dir);
     if (!own.ok()) {
       return ConfigError(kBadFlag, absl::StrCat("--jwt-kube-api needs --jwt-issuer, because ",
                                                 own.status().message(), "."));
     }
-    security->jwt_issuer = *own;
   }
   const bool has_keys = from_kube || !security->jwt_keys_file.empty();
-  if (security->jwt_issuer.empty() == has_keys || security->jwt_audience.empty() == has_keys) {
+  const bool has_issuers = follows || !security->jwt_issuers.empty();
+  if (has_issuers != has_keys || security->jwt_audience.empty() == has_keys) {
     return ConfigError(kBadFlag,
                        absl::StrCat(from_kube ? "--jwt-kube-api" : "--jwt-keys-file",
                                     ", --jwt-issuer and --jwt-audience need each other."));
   }
   if (from_kube) {
     config->kube_keys = {*flags.jwt_kube_api, flags.kube_account_dir,
-                         std::exchange(security->jwt_issuer, ""),
+                         std::exchange(security->jwt_issuers, {}),
                          std::exchange(security->jwt_audience, "")};
   }
   return std::nullopt;

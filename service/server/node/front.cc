@@ -86,7 +86,7 @@ std::shared_ptr<transport::Authorizer> MakeAuthorizer(const Front::Parts& parts)
       transport::AuthorizerParts{config, parts.node.node, parts.catalog.Access(), parts.clock,
                                  [security] { return security->Validities(); }, LogAuditLine});
   if (config.jwt_keys_file.empty()) return authorizer;
-  const access::JwtClaims claims{config.jwt_issuer, config.jwt_audience};
+  const access::JwtClaims claims{config.jwt_issuers, config.jwt_audience};
   // A node whose file is faulty from the start refuses each JWT for its key.
   authorizer->state().SetJwts(
       std::make_shared<const access::JwtVerifier>(access::KeySet(), claims));
@@ -179,7 +179,8 @@ Front::Front(const ServeConfig& config, const Parts& parts)
       [&notice = parts.stop_notice](auto stage) { notice.Set(StageOf(stage)); });
   if (authorizer_ == nullptr) return;
   if (config.kube_keys.has_value()) {
-    kube_keys_ = std::make_unique<KubeKeys>(*config.kube_keys, authorizer_->state());
+    kube_keys_ =
+        std::make_unique<KubeKeys>(*config.kube_keys, config.data_dir, authorizer_->state());
   }
   for (Service* service : Services()) authorizer_->Guard(*service);
 }
@@ -218,6 +219,12 @@ NodeStats Front::AddStats(NodeStats stats) const {
   std::string fault = kube_keys_ == nullptr ? "" : kube_keys_->fault();
   if (!fault.empty()) credentials.faults.push_back(std::move(fault));
   return stats;
+}
+
+std::string Front::WhyKeyless() const {
+  if (kube_keys_ != nullptr) return kube_keys_->WhyKeyless();
+  if (security_ == nullptr || !security_->lacks_jwt_keys()) return "";
+  return "this node refuses all JWTs, because it cannot use --jwt-keys-file; see the log";
 }
 
 v1::DescribeNodeResponse Front::Describe(const ServeConfig& config, const NodeStats& stats,

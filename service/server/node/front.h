@@ -85,6 +85,8 @@ class Front {
 
   // Adds the calls, their errors and memory, and the credentials.
   NodeStats AddStats(NodeStats stats) const;
+  // Why the node has no signing keys although it should take JWTs. Empty if it has them.
+  std::string WhyKeyless() const;
   // Any thread may call these two.
   bool HasKeys(PartitionId partition) const { return key_service_.IsLoaded(partition); }
   bool LoadsKeys(PartitionId partition) const { return key_service_.IsLoading(partition); }

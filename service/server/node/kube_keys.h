@@ -7,19 +7,26 @@
 // brought nothing new. Unauthenticated callers can send such tokens, so fetches are at least a
 // second apart.
 //
-// While the apiserver fails, the node keeps its keys.
+// Without --jwt-issuer, each fetch also takes the issuers from the apiserver's discovery document
+// and from the node's own token. The first names a new issuer at once, and the second needs no
+// discovery. A token of an unknown issuer is treated like one of an unknown key.
+//
+// While the apiserver fails, the node keeps its keys, also through a restart (kube_trust.h). The
+// saved keys are used only after a fetch has failed, because they may have been retired.
 //
 // Thread: any. It fetches on a thread of its own, for which the destructor waits.
 
 #pragma once
 
+#include <cstddef>
 #include <set>
 #include <string>
 
 #include "absl/base/thread_annotations.h"
-#include "absl/status/statusor.h"
+#include "absl/status/status.h"
 #include "base/mutex.h"
 #include "base/time.h"
+#include "service/server/node/kube_trust.h"
 #include "service/server/node/server_config.h"
 #include "service/server/process/loop_thread.h"
 #include "service/transport/authorizer/authorizer_state.h"
@@ -29,23 +36,33 @@ namespace quorum::server {
 class KubeKeys {
  public:
   // `authorizer` must outlive this object, and must serve RPCs only while this object exists.
-  KubeKeys(KubeKeysConfig config, transport::AuthorizerState& authorizer);
+  KubeKeys(KubeKeysConfig config, std::string data_dir, transport::AuthorizerState& authorizer);
 
   // Why the last fetch has failed, as text for operators. Empty if it has worked.
   std::string fault() const;
+  // Why the node has no keys, as text for operators. Empty if it has some.
+  std::string WhyKeyless() const;
 
  private:
   // See AuthorizerState::may_find_key.
   bool MayFind(const std::string& refusal);
   MonoTime Round();
-  // Returns whether the keys have changed.
-  absl::StatusOr<bool> Fetch();
+  // Updates `trust_` as far as it can.
+  absl::Status Fetch();
+  // Gives `trust_` to the authorizer, and returns whether that is a change.
+  bool Install();
+  void Save();
 
   const KubeKeysConfig config_;
+  const std::string data_dir_;
   transport::AuthorizerState& authorizer_;
-  // Only for the thread: the start of the last fetch, and the key set in use.
+  // Only for the thread: the start of the last fetch, the newest keys and issuers, those that the
+  // authorizer has, and those that the file has.
   MonoTime fetched_at_;
-  std::string in_use_;
+  KubeTrust trust_;
+  KubeTrust in_use_;
+  KubeTrust saved_;
+  size_t key_count_ = 0;
 
   mutable Mutex mutex_;
   // The error messages of tokens with an unknown key, since the last fetch. Each names its key.
@@ -53,6 +70,7 @@ class KubeKeys {
   // Those whose key was still unknown after the last fetch. Their tokens get UNAUTHENTICATED.
   std::set<std::string> absent_ ABSL_GUARDED_BY(mutex_);
   std::string fault_ ABSL_GUARDED_BY(mutex_);
+  bool has_keys_ ABSL_GUARDED_BY(mutex_) = false;
 
   LoopThread thread_{&authorizer_.clock, [this] { return Round(); }};
 };

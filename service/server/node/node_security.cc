@@ -227,10 +227,13 @@ void NodeSecurity::WatchJwtKeys(std::function<absl::Status(const std::string&)> 
   const std::string& path = config().jwt_keys_file;
   if (path.empty()) return;
   MutexLock lock(&mutex_);
+  lacks_jwt_keys_ = true;
   jwt_set_.emplace(
       path, [&path] { return tls::ReadCredentialFile(path); },
-      [&path, take = std::move(take)](const std::string& keys) {
-        return AboutFile(path, take(keys));
+      [this, &path, take = std::move(take)](const std::string& keys) {
+        const absl::Status taken = take(keys);
+        if (taken.ok()) lacks_jwt_keys_ = false;
+        return AboutFile(path, taken);
       });
   const absl::Status loaded = jwt_set_->Load();
   if (loaded.ok()) return;

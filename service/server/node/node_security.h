@@ -6,6 +6,7 @@
 
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -64,6 +65,8 @@ class NodeSecurity {
   // change. If `take` fails, it must keep its keys, and its message is printed after the file name.
   // The node then warns, and reports the fault in Stats. `take` must own all that it uses.
   void WatchJwtKeys(std::function<absl::Status(const std::string&)> take);
+  // True while `take` has never succeeded.
+  bool lacks_jwt_keys() const { return lacks_jwt_keys_; }
 
   // The validity periods of the certificates and CAs that the node depends on.
   tls::Validities Validities() const;
@@ -90,6 +93,7 @@ class NodeSecurity {
   transport::PortCertificates client_port_;
   transport::PortCertificates peer_port_;
   bool is_noted_ = false;
+  std::atomic<bool> lacks_jwt_keys_{false};
 
   // Held while files are read.
   Mutex mutex_;

@@ -423,8 +423,9 @@ void Server::Node::UpdateHealth() {
   inputs.catalog_failed = catalog_failed;
   if (inputs.caught_up) TellGrowth(controller->view(), self(), &founding);
   if (founding.stray()) inputs.refusal = kStrayReason;
-  const std::string stranger = founding.Fault();
-  if (!stranger.empty()) inputs.faults.push_back(stranger);
+  for (const std::string& fault : {founding.Fault(), front == nullptr ? "" : front->WhyKeyless()}) {
+    if (!fault.empty()) inputs.faults.push_back(fault);
+  }
   inputs.draining = draining;
   inputs.lost_vital_files = files->lost_vital();
   inputs.lost_record_files = files->lost_records();

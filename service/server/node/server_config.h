@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -31,7 +32,8 @@ namespace quorum::server {
 struct KubeKeysConfig {
   Address apiserver;
   std::string account_dir;
-  std::string issuer;
+  // Empty if the node takes the issuers from Kubernetes.
+  std::set<std::string> issuers;
   std::string audience;
 };
 

@@ -57,7 +57,7 @@ class JwtTest : public testing::Test {
     return std::string(identity.status().message());
   }
 
-  const JwtVerifier verifier_{BothKeys(), {"I", "A"}, 3};
+  const JwtVerifier verifier_{BothKeys(), {{"I"}, "A"}, 3};
 };
 
 TEST_F(JwtTest, BothAlgorithmsNameTheSubjectAndTheExpiry) {
@@ -75,7 +75,7 @@ TEST_F(JwtTest, TheExampleOfTheStandardIsSigned) {
           Jwks(R"({"kty":"EC","crv":"P-256","x":"f83OJ3D2xF1Bg8vub9tLe1gHMzV76e8Tus9uPHvRVEU",)"
                R"("y":"x_FEzRu9m36HLN_tue659LNpXW6pCyStikYjKIWI5a0"})"))
           .value(),
-      {"joe", "A"});
+      {{"joe"}, "A"});
   const auto identity = verifier.Verify(
       "eyJhbGciOiJFUzI1NiJ9."
       "eyJpc3MiOiJqb2UiLA0KICJleHAiOjEzMDA4MTkzODAsDQogImh0dHA6Ly9leGFtcGxlLmNv"
@@ -171,7 +171,7 @@ TEST_F(JwtTest, EachKeyOfAKidIsTried) {
       KeySet::Parse(Jwks(absl::StrCat(EcSigner().Jwk(kid), ",", RsaSigner().Jwk(kid), ",",
                                       second.Jwk(kid), ",", second.Jwk(kid))))
           .value(),
-      {"I", "A"});
+      {{"I"}, "A"});
   const auto passes = [&verifier](const Signer& signer, const char* algorithm) {
     const std::string header = absl::StrCat(R"({"kid":"k","alg":")", algorithm, "\"}");
     return verifier.Verify(signer.Jwt(header, kGoodClaims), kJwtNowMs).ok();
@@ -256,7 +256,7 @@ TEST(KeySetTest, EachFaultOfTheFileIsNamed) {
 }
 
 TEST(KeySetTest, AnEmptySetRevokesAllTokens) {
-  const JwtVerifier verifier(KeySet::Parse(Jwks("")).value(), {"I", "A"});
+  const JwtVerifier verifier(KeySet::Parse(Jwks("")).value(), {{"I"}, "A"});
   EXPECT_FALSE(verifier.Verify(EcSigner().Jwt(kEcHeader, kGoodClaims), kJwtNowMs).ok());
 }
 

@@ -54,6 +54,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             return 403, {"message": "configmaps is forbidden"}
         if self.path == "/openid/v1/jwks":
             return 200, api.key_set
+        if self.path == "/.well-known/openid-configuration":
+            return (200, {"issuer": api.issuer}) if api.issuer else (404, {"message": "not found"})
         resource, _, name = self.path.removeprefix(_NAMESPACE).partition("/")
         objects = {"configmaps": api.objects, "secrets": api.secrets}.get(resource)
         if objects is None:
@@ -83,6 +85,8 @@ class MockApiserver(http.server.ThreadingHTTPServer):
         self.objects: dict[str, Any] = {}
         self.secrets: dict[str, Any] = {}
         self.key_set: Any = {"keys": []}
+        # Empty for an apiserver without a discovery document.
+        self.issuer = ""
         # The methods of all requests, and the methods that get 403.
         self.requests: list[str] = []
         self.forbidden: set[str] = set()

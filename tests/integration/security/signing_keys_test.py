@@ -8,11 +8,13 @@ import json
 import subprocess
 import time
 import uuid
+from pathlib import Path
 
 import case_report
 from gate_support import Outcome, audit_lines, call, end_of, open_stream
 from local_cluster import wait_until
-from mock_apiserver import MockApiserver
+from mock_apiserver import MockApiserver, make_certificate
+from secure_cluster import replace_file
 from secured_case import SecuredCase
 from tls_support import log_of
 
@@ -71,6 +73,25 @@ class KeyFileTest(KeysCase):
         self.assertIn(skipped, self.caller(issuer.token("api", kid="other")).message)
         self.assertIn(skipped, self.findings())
 
+    def test_issuers_repeat_in_one_place_and_a_later_place_replaces_them(self) -> None:
+        issuer = self.make().issuer
+        flags = self.folder / "flags"
+        flags.write_text("--jwt-issuer=a\n--jwt-issuer=b\n")
+
+        def accepted() -> list[str | None]:
+            return [name for name in (issuer.NAME, "a", "b", "c", "a b", "", None)
+                    if self.caller(issuer.token("api", iss=name)).reason == "OK"]
+
+        self.cluster.node_flags[1] = ["--jwt-issuer=c"]
+        self.cluster.start()
+        self.assertEqual(accepted(), [issuer.NAME, "c"])
+        self.cluster.restart(1, f"--flagfile={flags}")
+        self.cluster.await_ready(1)
+        self.assertEqual(accepted(), ["a", "b"])
+        self.cluster.restart(1, f"--flagfile={flags}", "--jwt-issuer=c")
+        self.cluster.await_ready(1)
+        self.assertEqual(accepted(), ["c"])
+
     def test_only_the_limit_of_the_headers_bounds_a_token(self) -> None:
         self.make().start()
         # Entra ID puts up to 200 groups into a token.
@@ -125,9 +146,11 @@ class KeyFileTest(KeysCase):
                 word in line["reason"] for line in audit_lines(self.cluster, decision="deny")))
 
 
-class KubernetesTest(KeysCase):
+class KubernetesCase(KeysCase):
+    NODES = 1
+
     def setUp(self) -> None:
-        cluster = self.make()
+        cluster = self.make(self.NODES)
         self.issuer = cluster.issuer
         self.issuer.add_key("next")
         self.api = MockApiserver(f"{cluster.folder}/account")
@@ -147,6 +170,125 @@ class KubernetesTest(KeysCase):
 
         return wait_until("the node has a verdict", final, pause=0.1)
 
+    def renew_own_token(self, issuer: str) -> None:
+        self.api.token = self.issuer.token("node", iss=issuer)
+        self.api.write("token", self.api.token)
+
+    def accepted(self, *issuers: str | None) -> list[str | None]:
+        return [name for name in issuers
+                if self.verdict(self.issuer.token("api", iss=name)).reason == "OK"]
+
+    def restart_without_apiserver(self) -> None:
+        self.cluster.kill(1)
+        self.api.forbidden.add("GET")
+        self.cluster.start_node(1)
+
+
+class IssuerTest(KubernetesCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.renew_own_token("old")
+        self.cluster.flags.append("--jwt-issuer=")
+
+    def test_a_token_of_a_new_issuer_and_key_is_never_refused(self) -> None:
+        self.api.issuer = "old"
+        self.cluster.start()
+        self.open_topic()
+        self.api.issuer = "new"
+        self.publish("first", "next")
+        self.ctl(f"append t:0 x {self.bearing(self.issuer.token('api', kid='next', iss='new'))}")
+        self.assertEqual(audit_lines(self.cluster, outcome="UNAUTHENTICATED"), [])
+        self.assertEqual(self.accepted("old", "new", "other", "", None), ["old", "new"])
+
+    def test_the_own_token_names_a_new_issuer_and_the_old_one_outlasts_restarts(self) -> None:
+        self.cluster.start()
+        self.assertEqual(self.accepted("old", "other"), ["old"])
+        self.renew_own_token("new")
+        self.assertEqual(self.accepted("new", "old", "other"), ["new", "old"])
+        self.cluster.restart(1)
+        self.cluster.await_ready(1)
+        self.assertEqual(self.accepted("new", "old", "other"), ["new", "old"])
+        self.restart_without_apiserver()
+        self.cluster.await_ready(1)
+        self.assertEqual(self.accepted("new", "old"), ["new", "old"])
+
+    def test_the_flag_excludes_all_other_issuers(self) -> None:
+        self.api.issuer = "new"
+        self.cluster.start()
+        self.cluster.restart(1, "--jwt-issuer=chosen")
+        self.cluster.await_ready(1)
+        self.assertEqual(self.accepted("chosen", "old", "new"), ["chosen"])
+
+
+class SavedKeysTest(KubernetesCase):
+    def assert_keyless(self) -> None:
+        self.cluster.await_page(1, "readyz", 503, "issuer-discovery")
+        self.assertEqual(self.caller(self.issuer.token("api")).code, "UNAVAILABLE")
+
+    def test_a_restart_without_the_apiserver_has_the_last_keys(self) -> None:
+        self.cluster.start()
+        self.publish("next")
+        token = self.issuer.token("api", kid="next")
+        self.assertEqual(self.verdict(token).reason, "OK")
+        self.cluster.terminate(1)
+        self.api.forbidden.add("GET")
+        self.cluster.start()
+        self.assertEqual(self.caller(token).reason, "OK")
+        self.assertNotEqual(self.caller(self.issuer.token("api")).reason, "OK")
+        self.assertIn("issuer-discovery", self.findings())
+
+    def test_a_key_that_was_retired_during_a_stop_is_never_accepted(self) -> None:
+        self.cluster.start()
+        self.cluster.kill(1)
+        self.publish("next")
+        self.api.before = lambda _: time.sleep(1)
+        token = self.issuer.token("api")
+        self.cluster.start_node(1)
+        self.assertEqual(self.verdict(token).reason, "UNAUTHENTICATED")
+
+    def test_a_corrupt_file_gives_no_keys(self) -> None:
+        self.cluster.start()
+        saved = Path(self.cluster.folder, "data1", "kube_keys")
+        saved.write_text(saved.read_text().replace('"sig"', '"sig" '))
+        self.restart_without_apiserver()
+        self.assert_keyless()
+
+    def test_the_keys_are_saved_again_when_the_ca_bundle_grows(self) -> None:
+        self.cluster.start()
+        saved = Path(self.cluster.folder, "data1", "kube_keys")
+        before = saved.read_text()
+        bundle = Path(self.api.account, "ca.crt")
+        replace_file(str(bundle), bundle.read_bytes() + self.cluster.authority.root)
+        wait_until("the file changes", lambda: saved.read_text() != before)
+        self.restart_without_apiserver()
+        self.cluster.await_ready(1)
+        self.assertEqual(self.caller(self.issuer.token("api")).reason, "OK")
+
+    def test_the_keys_of_another_cluster_are_not_used(self) -> None:
+        self.cluster.start()
+        self.cluster.kill(1)
+        make_certificate(f"{self.api.account}/ca", "127.0.0.1")
+        self.cluster.start_node(1)
+        self.cluster.await_page(1, "readyz", 503, "cannot be fetched")
+        self.assertEqual(self.caller(self.issuer.token("api")).code, "UNAVAILABLE")
+
+
+class KeylessClusterTest(KubernetesCase):
+    NODES = 3
+
+    def test_nodes_without_keys_replicate_but_are_not_ready(self) -> None:
+        self.api.forbidden.add("GET")
+        for node in self.cluster.addresses:
+            self.cluster.start_node(node)
+        self.cluster.create_topic("t")
+        self.ctl("append t:0 x")
+        for node in self.cluster.addresses:
+            self.cluster.await_page(node, "readyz", 503, "no signing key")
+        self.api.forbidden.clear()
+        self.cluster.start()
+
+
+class KubernetesTest(KubernetesCase):
     def test_a_token_of_a_new_key_is_never_refused(self) -> None:
         self.cluster.start()
         self.open_topic()
@@ -161,8 +303,7 @@ class KubernetesTest(KeysCase):
         self.assertEqual(self.findings(), "")
 
     def test_the_issuer_is_that_of_the_nodes_own_token(self) -> None:
-        self.api.token = self.issuer.token("node", iss="https://own.test")
-        self.api.write("token", self.api.token)
+        self.renew_own_token("https://own.test")
         self.cluster.flags.append("--jwt-issuer=")
         self.cluster.start()
         self.open_topic()
@@ -193,7 +334,7 @@ class KubernetesTest(KeysCase):
 
     def test_a_failing_apiserver_is_named_and_costs_no_key(self) -> None:
         self.api.forbidden.add("GET")
-        self.cluster.start()
+        self.cluster.start_node(1)
         known, unknown = self.issuer.token("api"), self.issuer.token("api", kid="next")
         wait_until("doctor names the role", lambda: "issuer-discovery" in self.findings())
         self.assertEqual(self.caller(known).code, "UNAVAILABLE")

@@ -227,12 +227,15 @@ class RotationTest(ClusterTest):
                 return outcome(cluster.channel(1, token=token), "AdminService/DescribeCaller")
 
             keys.write_text("{")
-            cluster.start()
+            cluster.start_node(1)
+            cluster.await_page(1, "readyz", 503, "cannot use --jwt-keys-file")
             self.assertEqual(jwt_outcome(stale=1), "UNAUTHENTICATED")
             cluster.issuer.publish("first")
+            cluster.await_ready(1)
             self.assertEqual(jwt_outcome(stale=0), "OK")
             keys.write_text("{")
             self.assertEqual(jwt_outcome(stale=1), "OK")
+            cluster.await_ready(1)
 
     def test_new_files_bring_all_records_back(self) -> None:
         """Case 16: all certificates have expired, and the key of the CA is lost."""

@@ -275,7 +275,7 @@ TEST_F(AuthorizerTest, AStreamEndsWithTheKeyOfItsJwtWhileTheCatalogLoads) {
   const auto trust = [this](const std::string& keys) {
     authorizer_.SetJwts(std::make_shared<const access::JwtVerifier>(
         access::KeySet::Parse(absl::StrCat(R"({"keys":[)", keys, "]}")).value(),
-        access::JwtClaims{"I", "A"}));
+        access::JwtClaims{{"I"}, "A"}));
   };
   trust(signer.Jwk(R"("kid":"k",)"));
   entries_.grants = {{"jwt:a", access::Role::kRead, "orders"}};
