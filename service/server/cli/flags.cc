@@ -486,7 +486,8 @@ std::vector<Flag> TlsFlags(Flags* flags) {
            {"all", TlsMode::kAll}},
           "[stable] With --tls-dir: accept, dial, peers or all, the steps by which a running "
           "cluster moves to TLS. accept dials plaintext, and dial TLS; both take plaintext "
-          "from everybody, and need --access=audit. peers takes it only from clients."),
+          "from everybody, and need --access=audit. peers takes it only from clients. A node of a "
+          "plaintext cluster of several nodes must begin with accept."),
       NumberFlag("connection_age_ms", &security.connection_age, 100, 604'800'000,
                  "[advanced] With --tls-dir: a client must connect again after this time, because "
                  "only a handshake verifies its certificate. With an hour, an expired one stops "

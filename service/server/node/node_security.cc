@@ -12,6 +12,7 @@
 #include "base/system_clock.h"
 #include "base/text/shown.h"
 #include "service/server/node/security_file.h"
+#include "service/server/node/tls_step.h"
 #include "service/server/process/exit.h"
 #include "service/transport/runtime/peer_dialer.h"
 #include "storage/directory/data_directory.h"
@@ -89,6 +90,7 @@ FatalOr<std::unique_ptr<NodeSecurity>> NodeSecurity::Load(const ServeConfig& con
     if (auto error = CheckWithoutTls(config, noted)) return *error;
     return nullptr;
   }
+  if (auto error = CheckTlsStep(config, noted)) return *error;
   std::unique_ptr<NodeSecurity> made(new NodeSecurity(config, clock));
   if (auto error = AsConfigError(made->LoadDirectories(pause))) return *error;
   return made;

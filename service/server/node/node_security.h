@@ -40,8 +40,9 @@ class NodeSecurity {
 
   // Reads and checks the files. The result is null if the node has no --tls-dir. Returns
   // BAD_CONFIG for a faulty file, and for a data directory that has run with TLS if TLS is off now,
-  // and for plaintext beyond loopback without --insecure. With a `pause`, it waits while a
-  // certificate has expired or is not valid yet. `config` and `clock` must outlive the result.
+  // for a skipped step to TLS (tls_step.h), and for plaintext beyond loopback without --insecure.
+  // With a `pause`, it waits while a certificate has expired or is not valid yet. `config` and
+  // `clock` must outlive the result.
   static FatalOr<std::unique_ptr<NodeSecurity>> Load(const ServeConfig& config, const Clock& clock,
                                                      const Pause& pause);
 

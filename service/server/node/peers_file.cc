@@ -28,6 +28,12 @@ constexpr char kName[] = "peers";
 constexpr char kStrayName[] = "stray";
 constexpr size_t kChecksumBytes = 4;
 
+std::string ContentOf(const std::string& path) {
+  std::ostringstream content;
+  content << std::ifstream(path, std::ios::binary).rdbuf();
+  return content.str();
+}
+
 bool Parse(absl::string_view bytes, KnownPeers* message) {
   if (bytes.size() < kChecksumBytes) return false;
   const absl::string_view payload = bytes.substr(0, bytes.size() - kChecksumBytes);
@@ -43,6 +49,13 @@ void Encode(const KnownAddress& known, KnownPeers::Address* message) {
 }
 
 }  // namespace
+
+bool HasHeardFromPeers(const std::string& data_dir) {
+  KnownPeers message;
+  return Parse(ContentOf(absl::StrCat(data_dir, "/", kName)), &message) &&
+         std::any_of(message.addresses().begin(), message.addresses().end(),
+                     [](const KnownPeers::Address& known) { return known.incarnation() > 0; });
+}
 
 bool PeersFile::HasStrayFile() const {
   return storage::FileExists(absl::StrCat(data_dir_, "/", kStrayName));
@@ -60,15 +73,14 @@ void PeersFile::LoadPeers() {
     return;
   }
   if (!storage::FileExists(path)) return;
-  std::ostringstream content;
-  content << std::ifstream(path, std::ios::binary).rdbuf();
+  const std::string content = ContentOf(path);
   KnownPeers message;
-  if (!Parse(content.str(), &message) || message.directory_id() != directory_.ToBytes()) {
+  if (!Parse(content, &message) || message.directory_id() != directory_.ToBytes()) {
     LOG(WARNING) << path << " is corrupt or belongs to another data directory, and is ignored; "
                  << "this node may need --bootstrap to find the others";
     return;
   }
-  stored_ = content.str();
+  stored_ = content;
   founding_.Learn(transport::DecodeFounders(message.founders()));
   for (const KnownPeers::Address& known : message.addresses()) {
     const std::optional<DirectoryId> directory = DirectoryId::FromBytes(known.key().directory_id());

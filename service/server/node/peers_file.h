@@ -53,4 +53,7 @@ class PeersFile {
   bool failing_ = false;
 };
 
+// Whether the file knows a process of another node. The initial voters alone do not count.
+bool HasHeardFromPeers(const std::string& data_dir);
+
 }  // namespace quorum::server

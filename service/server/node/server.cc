@@ -52,6 +52,7 @@
 #include "service/server/node/peers_file.h"
 #include "service/server/node/shard_pool.h"
 #include "service/server/node/stop_waits.h"
+#include "service/server/node/tls_step.h"
 #include "service/server/node/topic_names.h"
 #include "service/server/process/entropy.h"
 #include "service/server/process/exit.h"
@@ -209,6 +210,7 @@ std::optional<FatalError> Server::Node::OpenStore() {
     return ObtainNodeId(config.bootstrap, pause, node);
   };
   ASSIGN_OR_RETURN(store, storage::RocksStore::Open(options));
+  NoteTlsStart(config);
   store_state = store->recovered();
   store->KeepFreeOfImages(FloorOfImages(config.disk_free_min));
   if (trace != nullptr) trace->SetProcess(identity().node, identity().incarnation);

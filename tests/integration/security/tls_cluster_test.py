@@ -261,9 +261,15 @@ class RotationTest(ClusterTest):
 class MovingCluster(SecureCluster):
     """Founded without TLS. Each node runs in `modes[node]`, and None stands for no TLS flags."""
 
-    def __init__(self, folder: str) -> None:
-        self.modes: dict[int, str | None] = {1: None, 2: None, 3: None}
-        super().__init__(QUORUMD, folder)
+    def __init__(self, folder: str, nodes: int = 3) -> None:
+        self.modes: dict[int, str | None] = dict.fromkeys(range(1, nodes + 1))
+        super().__init__(QUORUMD, folder, nodes)
+
+    def switch(self, node: int, mode: str | None) -> None:
+        if node in self.processes:
+            self.kill(node)
+        self.modes[node] = mode
+        self.start_node(node)
 
     def peer_address(self, node: int) -> str:
         moved = all(mode is not None for mode in self.modes.values())
@@ -303,6 +309,53 @@ class ModesTest(ClusterTest):
                 ports = (cluster.addresses[2], cluster.peer_addresses[2])
                 self.assertEqual([outcome(grpc.insecure_channel(port)) for port in ports],
                                  plaintext_ports, mode)
+
+    def assert_refuses(self, cluster: MovingCluster, node: int, mode: str) -> None:
+        before = len(log_of(cluster, node))
+        cluster.switch(node, mode)
+        wait_until("the node exits or serves", lambda: cluster.processes[node].poll() is not None
+                   or "serving node=" in log_of(cluster, node)[before:])
+        self.assertEqual(cluster.processes[node].poll(), 2, mode)
+        self.assertIn("begin the migration with --tls-mode=accept", log_of(cluster, node)[before:])
+
+    def test_a_plaintext_cluster_cannot_skip_the_first_step(self) -> None:
+        with MovingCluster(self.folder) as cluster:
+            cluster.start()
+            cluster.create_topic("t")
+            values: list[bytes] = []
+            self.assert_replicated(cluster, values)
+            for node, mode in ((3, "all"), (1, "peers"), (1, "dial")):
+                self.assert_refuses(cluster, node, mode)
+            for node in (1, 3):
+                cluster.switch(node, None)
+            cluster.start()
+            self.assert_replicated(cluster, values)
+
+            # A node that has gone back to plaintext must begin again.
+            cluster.switch(1, "accept")
+            cluster.start()
+            cluster.kill(1)
+            Path(self.folder, "data1", "security").unlink()
+            cluster.switch(1, None)
+            cluster.start()
+            self.assert_refuses(cluster, 1, "all")
+
+    def test_a_single_node_may_skip_all_steps(self) -> None:
+        with MovingCluster(self.folder, nodes=1) as cluster:
+            cluster.start()
+            cluster.switch(1, "all")
+            cluster.start()
+
+    def test_either_file_shows_that_a_cluster_has_tls(self) -> None:
+        """A directory of 0.10.0 has only `security`, and one that has not caught up lacks it."""
+        with SecureCluster(QUORUMD, self.folder) as cluster:
+            cluster.start()
+            for node, name in ((1, "tls_started"), (2, "security")):
+                noted = Path(self.folder, f"data{node}", "security")
+                wait_until("TLS is noted", lambda noted=noted: "\ntls\n" in noted.read_text())
+                self.assertEqual(cluster.terminate(node), 0)
+                noted.with_name(name).unlink()
+                cluster.start()
 
 
 if __name__ == "__main__":
