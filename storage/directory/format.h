@@ -61,7 +61,7 @@ FatalOr<FormatResult> Format(const std::string& directory, const FormatRequest& 
 
 // The number of nodes that the directory's cluster was to begin with, as far as `format` knew.
 // Absent unless a release from 0.10.0 on has formatted the directory. The number is in a file of
-// its own, which 0.9.0 ignores.
+// its own.
 std::optional<uint32_t> ReadFoundingNodes(const std::string& directory);
 
 }  // namespace quorum::storage

@@ -1,5 +1,5 @@
-// Asks a node whether it has ever joined its cluster. It scrapes the node's /metrics, because nodes
-// of release 0.1.0 report it there too.
+// Asks a node whether it has ever joined its cluster. It scrapes the node's /metrics, which needs
+// no credentials.
 //
 // Thread: any. ProbePeer blocks.
 

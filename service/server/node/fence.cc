@@ -5,7 +5,6 @@
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
 #include "base/fatal_error.h"
-#include "service/controller/api/catalog_api.h"
 #include "service/server/process/exit.h"
 #include "storage/directory/acked_floor.h"
 #include "storage/directory/data_directory.h"
@@ -18,10 +17,8 @@ void EndOfFenced(const std::string& data_dir, const std::string& reason, bool fo
                                        ? "A newer process of this data directory has registered."
                                        : reason));
   }
-  // A controller of format level 0 gives no reason.
   const std::string why =
-      absl::StrCat("The cluster has refused ", data_dir,
-                   " permanently: ", reason.empty() ? controller::kForgetfulDirectory : reason,
+      absl::StrCat("The cluster has refused ", data_dir, " permanently: ", reason,
                    ". Empty it and run `quorumd format --join`.");
   const std::optional<FatalError> error =
       storage::AckedFloor::Fence(storage::FloorPath(data_dir), why);
