@@ -426,11 +426,38 @@ constexpr char kFlagsHeading[] =
     "flags ('-' and '_' are the same in a name; quorumd VERB --help shows only those of that "
     "verb):\n";
 
+std::vector<Flag> JwtFlags(Flags* flags) {
+  SecurityConfig& security = flags->security;
+  return {
+      TextFlag("jwt_keys_file", &security.jwt_keys_file,
+               "[stable] With --tls-dir: a JWKS file with the keys that sign the JWTs of clients. "
+               "The node reads it again each second. Needs --jwt-issuer and --jwt-audience. The "
+               "file may have 1 MiB, 32 levels of nesting and no duplicate members. Keys that are "
+               "not for RS256 or ES256 signatures are skipped with a warning. If keys share a kid, "
+               "the node tries each."),
+      ParsedFlag(
+          "jwt_kube_api", &flags->jwt_kube_api, ParseHttpsUrl,
+          "[stable] In place of --jwt-keys-file: the apiserver of Kubernetes, as "
+          "https://HOST:PORT. The node fetches the keys of its service accounts from there. It "
+          "polls them every 10 s, and saves them in the data directory for outages. A node without "
+          "keys is not ready. A JWT with an unknown key triggers a fetch, and gets a retriable "
+          "error until the apiserver answers."),
+      RepeatedFlag("jwt_issuer", &security.jwt_issuers,
+                   "[stable] With --tls-dir: the claim iss that a JWT must have. Repeat the flag, "
+                   "in one flag file or on the command line, to accept several issuers. They share "
+                   "their keys, and equal subjects are one principal. Default with --jwt-kube-api: "
+                   "the issuers of the apiserver's discovery document and of the token in "
+                   "--kube-account-dir, and former ones for two days."),
+      TextFlag("jwt_audience", &security.jwt_audience,
+               "[stable] With --tls-dir: the audience that the claim aud of a JWT must contain."),
+  };
+}
+
 }  // namespace
 
 std::vector<Flag> TlsFlags(Flags* flags) {
   SecurityConfig& security = flags->security;
-  return {
+  std::vector<Flag> rows = {
       TextFlag("peer_listen_address", &security.peer_listen_address, IsListenAddressOrEmpty,
                "[stable] HOST:PORT of the port for other nodes. Required with --tls-dir. "
                "--bootstrap, --initial-voters and --founder then name these ports."),
@@ -453,27 +480,6 @@ std::vector<Flag> TlsFlags(Flags* flags) {
                  {{"optional", false}, {"required", true}},
                  "[stable] With --tls-dir: optional or required. required refuses the handshake of "
                  "a client without a certificate, and needs --tls-mode=all."),
-      TextFlag("jwt_keys_file", &security.jwt_keys_file,
-               "[stable] With --tls-dir: a JWKS file with the keys that sign the JWTs of clients. "
-               "The node reads it again each second. Needs --jwt-issuer and --jwt-audience. The "
-               "file may have 1 MiB, 32 levels of nesting and no duplicate members. Keys that are "
-               "not for RS256 or ES256 signatures are skipped with a warning. If keys share a kid, "
-               "the node tries each."),
-      ParsedFlag(
-          "jwt_kube_api", &flags->jwt_kube_api, ParseHttpsUrl,
-          "[stable] In place of --jwt-keys-file: the apiserver of Kubernetes, as "
-          "https://HOST:PORT. The node fetches the keys of its service accounts from there. It "
-          "polls them every 10 s, and saves them in the data directory for outages. A node without "
-          "keys is not ready. A JWT with an unknown key "
-          "triggers a fetch, and gets a retriable error until the apiserver answers."),
-      RepeatedFlag("jwt_issuer", &security.jwt_issuers,
-                   "[stable] With --tls-dir: the claim iss that a JWT must have. Repeat the flag, "
-                   "in one flag file or on the command line, to accept several issuers. They share "
-                   "their keys, and equal subjects are one principal. Default with --jwt-kube-api: "
-                   "the issuers of the apiserver's discovery document and of the token in "
-                   "--kube-account-dir, and former ones for two days."),
-      TextFlag("jwt_audience", &security.jwt_audience,
-               "[stable] With --tls-dir: the audience that the claim aud of a JWT must contain."),
       ChoiceFlag("access", &security.access,
                  {{"enforce", AccessMode::kEnforce}, {"audit", AccessMode::kAudit}},
                  "[stable] With --tls-dir: enforce or audit. audit serves the calls that no ACL "
@@ -500,6 +506,8 @@ std::vector<Flag> TlsFlags(Flags* flags) {
           "second, after a burst of 50. The node allows fewer if they would take more than a "
           "fifth of a processor. 200 fill that fifth if a handshake takes 1 ms."),
   };
+  for (Flag& flag : JwtFlags(flags)) rows.push_back(std::move(flag));
+  return rows;
 }
 
 std::vector<Flag> AllFlags(Flags* flags) {

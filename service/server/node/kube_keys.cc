@@ -80,8 +80,8 @@ MonoTime KubeKeys::Round() {
   std::set<std::string> wanted;
   {
     MutexLock lock(&mutex_);
-    const bool is_content = wanted_.empty() && has_keys_;
-    const MonoTime due = fetched_at_ + (is_content ? kKeyFetchPeriod : kKeyFetchPauseMin);
+    const bool hurries = !wanted_.empty() || !has_keys_;
+    const MonoTime due = fetched_at_ + (hurries ? kKeyFetchPauseMin : kKeyFetchPeriod);
     if (authorizer_.clock.Now() < due) return due;
     wanted.swap(wanted_);
   }
@@ -132,8 +132,9 @@ bool KubeKeys::Install() {
   access::KeySet keys = ParseKeysAndWarn(kKubeKeysPath, trust_.key_set).value_or(access::KeySet());
   access::JwtClaims claims = ClaimsOf(config_, trust_);
   key_count_ = keys.size();
-  LOG(INFO) << "this node uses a new key set of the apiserver for JWTs: keys=" << key_count_
-            << " issuers=" << text::Escaped(absl::StrJoin(claims.issuers, ","));
+  LOG_IF(INFO, !trust_.key_set.empty())
+      << "this node uses a new key set of the apiserver for JWTs: keys=" << key_count_
+      << " issuers=" << text::Escaped(absl::StrJoin(claims.issuers, ","));
   authorizer_.SetJwts(
       std::make_shared<const access::JwtVerifier>(std::move(keys), std::move(claims)));
   return true;
