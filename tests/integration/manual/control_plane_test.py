@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from base64 import b64decode
 from pathlib import Path
 
 import case_report
@@ -25,6 +26,7 @@ PYTHON = os.path.abspath(sys.argv[3])
 PAGE = Path(ROOT, "docs/control-plane.md").read_text()
 FENCED = re.compile(r"(?s)```(\w+)\n(.*?)```")
 *BLOCKS, ETCD_COPY, ETCD_REPLAY = operations_document._blocks(FENCED.sub("", PAGE))
+OFFBOARD, = (block for block in BLOCKS if "token delete" in block.commands)
 TRAIL = ['{"spec":"small"}', '{"spec":"small","status":"small"}',
          '{"spec":"large","status":"small"}', '{"spec":"large","status":"large"}',
          '{"spec":"bad","status":"large"}', '{"spec":"bad","status":"bad"}',
@@ -182,33 +184,80 @@ class ControlPlaneTest(unittest.TestCase):
         self.check_page([choice if "reconciler=" in block.commands else block for block in BLOCKS])
         self.check_reconciler()
 
-    def test_leaving_etcd(self) -> None:
+    def test_offboarding_ends_and_leaks_no_resource(self) -> None:
+        self.start_shell()
+        for block in BLOCKS[:BLOCKS.index(OFFBOARD)]:
+            self.shell.run(block)
+        self.bash(r"""
+            for key in agent.version 'a b' $'db1\n' $'\377'; do
+              $agent put tenants "acme/$key" 1.4
+            done
+        """)
+        self.shell.run(OFFBOARD)
+        self.assertEqual(self.bash("wait $second; ./dev ctl list tenants -o json"), "")
+        self.assertEqual(os.listdir(self.clone / ".quorum/world"), [])
+
+        # No reconciler runs any longer, so both keys must outlast each failure.
+        self.bash("./dev ctl put tenants bolt/db 'no JSON'; ./dev ctl put tenants bolt/a.b 1")
+        self.bash("offboard bolt || echo failed", "cannot mark bolt/db", "failed")
+        self.bash("""./dev ctl put tenants bolt/db '{"spec":"small"}'""")
+        self.bash("offboard bolt || echo failed", "not removed yet: bolt/db", "failed")
+        # A terminal has no pipefail.
+        self.bash("""(
+            set +o pipefail
+            function ./dev { [[ $2 != list ]] && command ./dev "$@"; }
+            offboard bolt || echo failed
+        )""", "failed")
+        self.assertEqual(self.bash("./dev ctl list tenants -o json | wc -l"), "2\n")
+
+    def start_etcd(self) -> None:
         self.start_shell()
         for block in BLOCKS[:2]:
             self.shell.run(block)
-        self.bash(r"""
+        self.bash("""
             PATH=$PATH:$(./dev toolchain kubernetes)/bin
-            etcd --data-dir=etcd &>etcd.log &
+            etcd --data-dir=etcd &>etcd.log & etcd=$!
             until etcdctl put /other 1; do sleep 0.1; done
+        """)
+        self.addCleanup(self.bash, "kill -9 $etcd; wait $etcd || true")
+
+    def test_leaving_etcd(self) -> None:
+        self.start_etcd()
+        self.bash(r"""
             for tenant in a b c d e f; do etcdctl put /app/$tenant/db old; done
             printf '\377' | etcdctl put /app/a/bytes
+            etcdctl put $'/app/a/id\376' one
+            etcdctl put $'/app/a/id\377' two
             lease=$(etcdctl lease grant 3600 | cut -d' ' -f2)
             etcdctl put /app/a/lock held --lease=$lease
         """)
         self.shell.run(ETCD_COPY)
-        self.bash("""
+        self.bash(r"""
             etcdctl put /app/b/db new
             etcdctl del /app/c/db
             etcdctl put /app/d/db ''
+            etcdctl put /app/e/db leased --lease=$lease
             etcdctl put /app/g/db new
+            etcdctl put $'/app/g/id\375' three
             etcdctl put /app/b/lock held --lease=$lease
         """)
         self.shell.run(ETCD_REPLAY)
-        rows = list(map(json.loads, self.bash("./dev ctl list tenants -o json-text").splitlines()))
-        self.assertEqual({row["keyText"]: row.get("valueText", row.get("value")) for row in rows}, {
-            "a/bytes": "/w==", "a/db": "old", "b/db": "new", "d/db": "", "e/db": "old",
-            "f/db": "old", "g/db": "new", "moved": "yes"})
+        rows = list(map(json.loads, self.bash("./dev ctl list tenants -o json").splitlines()))
+        self.assertEqual({b64decode(row["key"]): b64decode(row["value"]) for row in rows}, {
+            b"a/bytes": b"\xff", b"a/id\xfe": b"one", b"a/id\xff": b"two", b"a/db": b"old",
+            b"b/db": b"new", b"d/db": b"", b"f/db": b"old", b"g/db": b"new", b"g/id\xfd": b"three",
+            b"moved": b"yes"})
         self.assertGreater(len({row["partition"] for row in rows}), 1)
+
+    def test_the_replay_fails_if_etcd_has_compacted_the_changes(self) -> None:
+        self.start_etcd()
+        self.bash("etcdctl put /app/a/db old")
+        self.shell.run(ETCD_COPY)
+        self.bash("""
+            etcdctl del /app/a/db
+            etcdctl compact $(etcdctl put /other 2 -w json | jq .header.revision)
+        """)
+        self.bash(f"{ETCD_REPLAY.commands} || echo failed", "compacted", "failed")
 
     def test_the_quotes_are_parts_of_the_programs(self) -> None:
         def stripped(text: str) -> str:

@@ -45,7 +45,7 @@ quorumctl() {{
 
 UPLOAD = SECTIONS["Replace old records with a snapshot of your own"][1].commands
 EXPORT = SECTIONS["Export records"][0].commands
-KCAT, RPK = (block.commands for block in SECTIONS["Import from Kafka or Redpanda"])
+KCAT, = (block.commands for block in SECTIONS["Import from Kafka or Redpanda"])
 DELETE, UNDELETE = (block.commands for block in SECTIONS["Bring deleted keys back"])
 REWRITE, RESTORE = (block.commands for block in SECTIONS["Repartition or compact a topic"])
 SAVE_ACLS, = (block.commands for block in SECTIONS["Roles"] if "access list" in block.commands)
@@ -133,10 +133,6 @@ class RecipesTest(unittest.TestCase):
         self.assertEqual([(one.get("key"), one.get("value")) for one in found],
                          [(encoded, encoded), (None, ""), ("", None)])
         self.assertEqual(found[0]["headers"], [{"name": "é", "value": encoded}, {"name": "none"}])
-
-    def test_records_of_rpk_without_keys_keep_their_partitions(self):
-        found = self.imported(RPK, "rpk", [{"partition": 2, "timestamp": 1, "value": "v"}])
-        self.assertEqual([one["value"] for one in found], ["dg=="])
 
     def test_bring_deleted_keys_back(self):
         restore, copy, _ = UNDELETE.splitlines()
