@@ -260,6 +260,21 @@ class OperationsTest(unittest.TestCase):
         for page in ["README.md", *pages("docs/operations/"), "docs/start.md", "docs/tutorial.md"]:
             self.assertEqual(re.findall(r"append [\w.-]+:\d+ .*--key.*", read(page)), [], page)
 
+    def test_only_owners_whose_effects_are_all_in_the_log_get_a_short_grace(self):
+        commands = "".join(map(read, manual())).replace("\\\n", "")
+        topics = re.findall(r"topic create (\S+) .*lead\.grace\.ms", commands)
+        # The tutorial's scheduler and the pipeline.
+        self.assertEqual(set(topics), {"jobs", "receipts"})
+
+    def test_the_rule_for_retries_is_that_of_the_libraries(self):
+        rows = re.findall(r"(?m)^(\S+) +([A-Z_]+) +retry ",
+                          read("tests/vectors/retry_verdicts.txt"))
+        codes = {code for reason, code in rows if reason == "-"}
+        reasons = {reason for reason, code in rows if code not in codes}
+        rule = "".join(bullets(sections("docs/errors.md")["When to retry"]))
+        named = set(re.findall(r"\b[A-Z_]{3,}\b", rule))
+        self.assertEqual(named, codes | reasons)
+
     def test_the_pages_install_this_version(self):
         version = re.search(r'"(\d+\.\d+\.\d+)"', read("client/version.h"))[1]
         named = r"(?:quorum[-:]|quorum-client[-:]|Status:\*\* version )(\d+\.\d+\.\d+)"
