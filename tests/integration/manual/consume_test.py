@@ -95,7 +95,7 @@ class ConsumeTest(unittest.TestCase):
             return "\n".join(line.strip() for line in text.splitlines())
 
         quotes = re.findall(r"(?s)\]\((\S+)\):\n\n```(?:go|python)\n(.*?)```", PAGE)
-        self.assertEqual(len(quotes), 3)
+        self.assertEqual(len(quotes), 4)
         for path, quote in quotes:
             self.assertIn(stripped(quote), stripped(Path(ROOT, "docs", path).read_text()), path)
 
