@@ -2,6 +2,7 @@
 
 #include <set>
 #include <string>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "base/cleanup_policy.h"
@@ -15,25 +16,25 @@
 namespace quorum::client::quorumctl {
 namespace {
 
-absl::Status ReadTopicCount(const std::string& name, const FileJson& value, uint32_t max,
-                            std::optional<uint32_t>* count) {
+absl::StatusOr<uint32_t> ReadTopicCount(const std::string& name, const FileJson& value,
+                                        uint32_t max) {
   const std::optional<uint64_t> number = PositiveNumber(value, max);
   if (!number.has_value()) {
     return BadInput(name, " must be a whole number in [1, ", max, "], not ",
                     text::Shown(value.dump()));
   }
-  *count = static_cast<uint32_t>(*number);
-  return absl::OkStatus();
+  return static_cast<uint32_t>(*number);
 }
 
-absl::Status ReadTopicSettings(const FileJson& object, TopicConfig* config) {
+absl::StatusOr<TopicConfig> ReadTopicSettings(const FileJson& object) {
   if (!object.is_object()) return BadInput("config must be an object of settings");
+  TopicConfig config;
   for (const auto& [name, value] : object.items()) {
     if (value.is_null()) continue;
     if (value.is_structured()) {
       return BadInput("the setting ", text::Shown(name), " must be a string, number or boolean");
     }
-    (*config)[name] = SettingValue(name, PlainText(value));
+    config[name] = SettingValue(name, PlainText(value));
   }
   // Without cleanup.policy, key.partitioner or lead.timeout.ms, those of the present topic count,
   // which are not known yet.
@@ -41,40 +42,43 @@ absl::Status ReadTopicSettings(const FileJson& object, TopicConfig* config) {
   for (const auto kind : {CleanupPolicy::Kind::kCompact, CleanupPolicy::Kind::kDelete}) {
     CleanupPolicy widest{kind};
     widest.lead.timeout_ms = kLeadTimeoutMsMax;
-    if (kind == CleanupPolicy::Kind::kCompact && config->count("tenant.bytes") > 0) {
+    if (kind == CleanupPolicy::Kind::kCompact && config.count("tenant.bytes") > 0) {
       widest.partitioner = KeyPartitioner::kPrefix;
     }
-    status = topics::ParseTopicConfig(*config, widest).status();
-    if (status.ok()) return status;
+    status = topics::ParseTopicConfig(config, widest).status();
+    if (status.ok()) return config;
   }
-  const std::string units = UnitAdvice(*config);
+  const std::string units = UnitAdvice(config);
   return BadInput(status.message(), units.empty() ? "" : "; ", units);
 }
 
-absl::Status ReadTopicEntry(const FileJson& entry, TopicSpec* spec) {
+absl::StatusOr<TopicSpec> ReadTopicEntry(const FileJson& entry) {
   const auto name = entry.find("name");
   if (name == entry.end() || !name->is_string()) {
     return BadInput("it must be an object whose \"name\" is a string");
   }
-  spec->name = name->get<std::string>();
-  if (const std::string fault = topics::FindTopicNameFault(spec->name); !fault.empty()) {
+  TopicSpec spec;
+  spec.name = name->get<std::string>();
+  if (const std::string fault = topics::FindTopicNameFault(spec.name); !fault.empty()) {
     return BadInput(fault);
   }
   for (const auto& [member, value] : entry.items()) {
-    absl::Status status;
-    if (member == "partitions") {
-      if (!value.is_null()) status = ReadTopicCount(member, value, 10000, &spec->partitions);
-    } else if (member == "replicas") {
-      if (!value.is_null()) status = ReadTopicCount(member, value, 1000, &spec->replicas);
+    if (member == "partitions" || member == "replicas") {
+      if (value.is_null()) continue;
+      const auto count = ReadTopicCount(member, value, member == "replicas" ? 1000 : 10000);
+      if (!count.ok()) return count.status();
+      (member == "replicas" ? spec.replicas : spec.partitions) = *count;
     } else if (member == "config") {
-      if (!value.is_null()) status = ReadTopicSettings(value, &spec->config);
+      if (value.is_null()) continue;
+      const absl::StatusOr<TopicConfig> config = ReadTopicSettings(value);
+      if (!config.ok()) return config.status();
+      spec.config = *config;
     } else if (member != "name") {
-      status = BadInput("\"", text::Shown(member),
-                        "\" is not known; a topic has name, partitions, replicas and config");
+      return BadInput("\"", text::Shown(member),
+                      "\" is not known; a topic has name, partitions, replicas and config");
     }
-    if (!status.ok()) return status;
   }
-  return absl::OkStatus();
+  return spec;
 }
 
 absl::Status CheckFixedCounts(const TopicSpec& wanted, const Topic& present) {
@@ -115,15 +119,19 @@ absl::StatusOr<std::vector<TopicSpec>> ReadTopicsFile(text::ByteSource& source) 
   std::vector<TopicSpec> specs;
   std::set<std::string> names;
   for (const FileJson& entry : *list) {
-    TopicSpec& spec = specs.emplace_back();
-    absl::Status status = ReadTopicEntry(entry, &spec);
-    if (status.ok() && !names.insert(spec.name).second) {
-      status = BadInput("an earlier topic has the same name");
+    absl::StatusOr<TopicSpec> spec = ReadTopicEntry(entry);
+    if (spec.ok() && !names.insert(spec->name).second) {
+      spec = BadInput("an earlier topic has the same name");
     }
-    if (status.ok()) continue;
-    return BadInput("topic ", specs.size(),
-                    spec.name.empty() ? "" : " (" + text::Shown(spec.name) + ")", ": ",
-                    status.message());
+    if (!spec.ok()) {
+      const auto named = entry.find("name");
+      const std::string name =
+          named != entry.end() && named->is_string() ? named->get<std::string>() : "";
+      return BadInput("topic ", specs.size() + 1,
+                      name.empty() ? "" : " (" + text::Shown(name) + ")", ": ",
+                      spec.status().message());
+    }
+    specs.push_back(*std::move(spec));
   }
   return specs;
 }
