@@ -312,7 +312,7 @@ std::expected<CommandLine, ExitCode> Parser::Parse(const std::vector<std::string
     streams_.out << Help(scan);
     return std::unexpected(ExitCode::kDone);
   }
-  if (!scan.option_in_command.empty() && !scan.options_after_end) {
+  if (!scan.option_in_command.empty()) {
     streams_.err << "warning: \"" << text::Shown(scan.option_in_command)
                  << "\" is read as an option of quorumctl, not of the command; " << remedy << "\n";
   }
@@ -328,10 +328,6 @@ std::expected<CommandLine, ExitCode> Parser::Parse(const std::vector<std::string
   }
   if (fault.empty()) fault = CheckLine();
   if (!fault.empty()) return std::unexpected(UsageError(fault, scan.verb->path));
-  if (scan.options_after_end) {
-    streams_.err << "warning: the words after \"--\" are read as options; if they are arguments, "
-                    "put \"--\" before the first argument\n";
-  }
   return std::move(line_);
 }
 

@@ -16,31 +16,12 @@ const Option* FindIn(const Options& options, const std::string& name) {
   return nullptr;
 }
 
-// True if there are words from `first` on, and all are global options with their values.
-bool AreGlobalOptions(const Options& globals, const std::vector<std::string>& words, size_t first) {
-  for (size_t i = first; i < words.size(); ++i) {
-    const std::string& word = words[i];
-    const bool is_long = absl::StartsWith(word, "--");
-    const size_t name_end = is_long ? word.find('=') : 2;
-    if (word.size() < 2) return false;
-    const Option* option = FindIn(globals, word.substr(0, name_end));
-    if (option == nullptr || !option->take) return false;
-    const bool attached = name_end < word.size();
-    if (!attached && ++i == words.size()) return false;
-    const std::string value = attached ? word.substr(name_end + (is_long ? 1 : 0)) : words[i];
-    const std::vector<std::string>& choices = option->choices;
-    if (!choices.empty() && absl::c_count(choices, value) == 0) return false;
-  }
-  return first < words.size();
-}
-
 }  // namespace
 
 LineScan::LineScan(const Options& global_options, const std::vector<std::string>& words)
     : globals(global_options) {
   bool options_over = false;
-  for (size_t i = 0; i < words.size(); ++i) {
-    const std::string& word = words[i];
+  for (const std::string& word : words) {
     size_t value_start = 0;
     if (awaiting != nullptr) {
       given[awaiting->name] = word;
@@ -48,11 +29,9 @@ LineScan::LineScan(const Options& global_options, const std::vector<std::string>
     } else if (!options_over && word == "--") {
       // Launchers such as `bazel run` leave a "--" before the verb.
       if (command == nullptr) continue;
-      // Scripts written for version 0.1 may rely on this exception.
-      options_after_end |= HasEveryArgument() && AreGlobalOptions(globals, words, i + 1);
-      options_over = !options_after_end;
+      options_over = true;
       // Marked values need no "--", except to end the optional value of the option before it.
-      if (!options_over || !arguments.empty()) continue;
+      if (!arguments.empty()) continue;
       value_start = kNoValue;
     } else if (!options_over && word.size() > 1 && word.front() == '-') {
       if (option_in_command.empty() && IsInCommand()) option_in_command = word;

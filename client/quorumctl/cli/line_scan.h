@@ -40,8 +40,6 @@ class LineScan {
   std::map<std::string, std::string> given;
   // The option whose value would be the next word, or null.
   const Option* awaiting = nullptr;
-  // True if only global options followed a "--" after the arguments. They count as options.
-  bool options_after_end = false;
   // The first option after the argument COMMAND has begun. It may be meant for that command.
   std::string option_in_command;
   // A word that looks like a request for help or the version, but is probably data. Exit code 0

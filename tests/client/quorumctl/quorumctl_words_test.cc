@@ -58,15 +58,9 @@ TEST_F(TypedWordsTest, TwoDashes_EndOnlyTheOptionsOfAVerb) {
   EXPECT_THAT(ValuesOf({"append", "t:0", "-5", "--", "--"}), ElementsAre("-5", "--"));
 }
 
-TEST_F(TypedWordsTest, OnlyProgramOptionsAfterArgumentsAndTwoDashes_StayOptions) {
-  for (const Words& words : {Words{"append", "t:0", "v", "--", "-o", "json"},
-                             Words{"append", "t:0", "--value=v", "--", "-ojson", "--timeout", "3s"},
-                             Words{"topic", "describe", "t", "--", "--output=json"},
-                             Words{"topic", "list", "--", "-o", "json"}}) {
-    EXPECT_EQ(Right(words).globals.format, Format::kJson);
-    EXPECT_THAT(Parse(words).err, HasSubstr("are read as options"));
-  }
-  EXPECT_THAT(ValuesOf({"append", "t:0", "v", "--", "-o", "json"}), ElementsAre("v"));
+TEST_F(TypedWordsTest, ProgramOptionsAfterTwoDashes_AreArguments) {
+  EXPECT_THAT(MistakeOf({"topic", "list", "--", "--output=json"}), HasSubstr("--output=json"));
+  EXPECT_THAT(ValuesOf({"append", "t:0", "v", "--", "-o", "json"}), ElementsAre("v", "-o", "json"));
   EXPECT_THAT(ValuesOf({"append", "t:0", "--", "-o", "json"}), ElementsAre("-o", "json"));
   EXPECT_THAT(ValuesOf({"append", "t:0", "v", "--", "-ojson", "w"}),
               ElementsAre("v", "-ojson", "w"));
