@@ -16,8 +16,7 @@ TEST(GroupAdviceTest, Commands_KeepANameWithADashFromBecomingAnOption) {
             "to grow the group, run: quorumctl topic alter --partitions=3 --force -- -g");
   EXPECT_EQ(AdviceToCreate("-g", 3),
             "to create it, run: quorumctl topic create --partitions=3 "
-            "--config=cleanup.policy=compact --config=segment.bytes=1MiB "
-            "--config=lead.grace.ms=300 -- -g");
+            "--config=cleanup.policy=compact --config=segment.bytes=1MiB -- -g");
 }
 
 TEST(GroupAdviceTest, InvalidName_GetsNoCommand) {

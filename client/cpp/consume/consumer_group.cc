@@ -83,9 +83,7 @@ Result<GroupPosition> GroupPosition::Parse(const std::string& value) {
   return position;
 }
 
-TopicConfig GroupConfig() {
-  return {{"cleanup.policy", "compact"}, {"lead.grace.ms", "300"}, {"segment.bytes", "1048576"}};
-}
+TopicConfig GroupConfig() { return {{"cleanup.policy", "compact"}, {"segment.bytes", "1048576"}}; }
 
 std::string SettingOf(const Topic& topic, const std::string& name) {
   const auto found = topic.config().find(name);

@@ -27,7 +27,7 @@ struct GroupPosition {
 };
 
 // The settings of a new group. Small segments keep the log short that each new owner replays.
-// Positions are fenced, so a crashed member needs only a short grace.
+// The grace keeps its default, because only the positions are fenced, and not a handler's effects.
 TopicConfig GroupConfig();
 
 struct GroupFault {

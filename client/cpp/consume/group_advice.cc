@@ -37,9 +37,7 @@ std::string AdviceToSkip(const std::string& group, const PartitionName& input, O
 std::string AdviceToCreate(const std::string& group, uint32_t partitions) {
   if (!IsTopicName(group)) return "";
   return absl::StrCat("to create it, run: quorumctl topic create --partitions=", partitions,
-                      " --config=cleanup.policy=compact --config=segment.bytes=1MiB"
-                      " --config=lead.grace.ms=300 -- ",
-                      group);
+                      " --config=cleanup.policy=compact --config=segment.bytes=1MiB -- ", group);
 }
 
 std::string AdviceToGrow(const std::string& group, uint32_t partitions) {

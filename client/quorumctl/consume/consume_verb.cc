@@ -26,8 +26,10 @@
 #include "client/quorumctl/consume/backlog_watch.h"
 #include "client/quorumctl/consume/batch_command.h"
 #include "client/quorumctl/consume/command_turns.h"
+#include "client/quorumctl/consume/group_calls.h"
 #include "client/quorumctl/consume/group_topics.h"
 #include "client/quorumctl/consume/line_writer.h"
+#include "client/quorumctl/consume/stray_members.h"
 #include "client/quorumctl/lead/group_options.h"
 #include "client/quorumctl/lead/job.h"
 #include "client/quorumctl/lead/owned_command.h"
@@ -90,8 +92,11 @@ Events:
     every 10 s.
   - A supervisor signals all processes, as systemd does without KillMode=mixed: the batch is
     repeated, even if the command exits with 0.
-  - A member crashes: its partitions move after the group's lead.grace.ms, which --create sets to
-    300ms.
+  - A member crashes or loses its connection: its partitions move after the group's lead.grace.ms.
+    Keep that equal to lead.timeout.ms, as in a new group. With a shorter grace, an old command may
+    still run beside the new one, so the effects of a partition can lose their order.
+  - Members have joined the group's topic under another name than the input's: they are not kept
+    apart from this member, which warns of them at its start.
 
 Exit codes:
   - With --until-end, a failed partition is not retried. The other partitions finish, and the exit
@@ -102,6 +107,7 @@ Exit codes:
 
 // A supervisor signals one process after the other, so the keeper's signal may still be to come.
 constexpr Duration kKeeperSignalWait = std::chrono::milliseconds(250);
+constexpr Duration kStrayLookupTime = std::chrono::seconds(2);
 
 struct ConsumeCommand : RecordReadCommand {
   GroupTopics topics;
@@ -408,11 +414,26 @@ ExitCode ConsumeVerbRun::Fail(const Error& error) {
   return session_.Fail(CallKind::kRead, what, error, look);
 }
 
+// They may also be no consumers at all, so this member starts anyway, and does not wait long.
+void WarnOfStrays(const GroupTopics& topics, const Session& session) {
+  const GroupCalls calls(session.client, std::min(session.timeout, kStrayLookupTime));
+  const auto owners =
+      session.admin.DescribeOwners(topics.group_name, topics.input_name, calls.Call());
+  if (!owners.ok()) return;
+  const auto strays = FindStrayNames(calls, topics.group, topics.input_name, owners.value());
+  if (!strays.ok()) return;
+  for (const std::string& name : strays.value()) {
+    const StrayText text = DescribeStrays(name, topics.group, topics.input_name);
+    session.Warn(absl::StrCat(text.why, "; ", text.advice));
+  }
+}
+
 ExitCode ConsumeCommand::Run(Session& session) {
   if (const auto failed = topics.Describe(session, creates)) return *failed;
   if (const auto fault = FindCoverageFault(topics.input, topics.group)) {
     return session.Abort(ExitCode::kRefused, topics.What(session), fault->why, fault->advice);
   }
+  WarnOfStrays(topics, session);
   session.ClearProgress();
   // Nothing waits for this input, so a signal has nobody to wake.
   text::StreamSource unread(session.streams.in);

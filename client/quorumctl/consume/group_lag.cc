@@ -10,6 +10,7 @@
 #include "base/text/shown.h"
 #include "client/cpp/read/tail_cursor.h"
 #include "client/get.h"
+#include "client/quorumctl/consume/stray_members.h"
 #include "client/read.h"
 
 namespace quorum::client::quorumctl {
@@ -99,6 +100,12 @@ void AddOwners(const GroupCalls& calls, GroupLag* lag) {
       if (held.partition() >= lag->partitions.size()) continue;
       lag->partitions[held.partition()].owner = member.member();
     }
+  }
+  const auto strays = FindStrayNames(calls, lag->group, lag->input.name(), owners.value());
+  if (strays.ok()) {
+    lag->stray_names = strays.value();
+  } else {
+    lag->owners_error = strays.error();
   }
 }
 
@@ -202,7 +209,9 @@ Json GroupLagJson(const GroupLag& lag) {
   for (size_t index = 0; index < lag.partitions.size(); ++index) {
     entries.push_back(PartitionLagJson(index, lag.partitions[index]));
   }
-  return {{"topic", lag.input.name()}, {"group", lag.group.name()}, {"partitions", entries}};
+  Json json = {{"topic", lag.input.name()}, {"group", lag.group.name()}, {"partitions", entries}};
+  if (!lag.stray_names.empty()) json["strayNames"] = lag.stray_names;
+  return json;
 }
 
 }  // namespace quorum::client::quorumctl

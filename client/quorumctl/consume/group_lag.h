@@ -59,6 +59,8 @@ struct GroupLag {
   Topic group;
   // One for each partition of the input.
   std::vector<PartitionLag> partitions = {};
+  // See stray_members.h. Empty if the owners were not asked for.
+  std::vector<std::string> stray_names = {};
   std::optional<Error> owners_error = {};
 };
 
@@ -76,7 +78,8 @@ PartitionLag MeasurePartition(const GroupCalls& calls, const Topic& input, const
 // Sets the partitions of all groups.
 void MeasureGroups(GroupCalls& calls, bool with_owners, std::vector<GroupLag>* groups);
 
-// {topic, group, partitions: [{partition, state, offset, behind, ageMs, reason, owner}]}
+// {topic, group, partitions: [{partition, state, offset, behind, ageMs, reason, owner}]}, and
+// strayNames if there are any.
 Json GroupLagJson(const GroupLag& lag);
 
 }  // namespace quorum::client::quorumctl

@@ -21,6 +21,7 @@
 #include "client/quorumctl/consume/group_search.h"
 #include "client/quorumctl/consume/group_topics.h"
 #include "client/quorumctl/consume/lag_report.h"
+#include "client/quorumctl/consume/stray_members.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -39,6 +40,8 @@ Rows:
   - A group is found once it has stored a position, if you may read the group and its input. One
     that a snapshot of keys has stopped before that is found only while a member runs. To check a
     group without a position, name both.
+  - Members that have joined the group's topic under a name that is no input's are not shown as
+    owners. They get a warning, and -o json lists their names as strayNames.
 
 States:
   - current: no record follows the position.
@@ -177,6 +180,10 @@ void ShowLag::Print(const Session& session, const FoundGroups& found, bool has_f
 
 bool ShowLag::WarnOfProblems(const Session& session, const GroupLag& lag) const {
   const std::string in_group = NamesBoth() ? "" : " in group " + lag.group.name();
+  for (const std::string& name : lag.stray_names) {
+    const StrayText text = DescribeStrays(name, lag.group, lag.input.name());
+    session.Warn(WithAdvice(text.why, text.advice));
+  }
   if (!lag.partitions.empty() && lag.partitions[0].state() == LagState::kBlocked) {
     session.Warn(
         absl::StrCat(lag.input.name(), in_group, " is blocked: ", lag.partitions[0].blocked));

@@ -157,6 +157,11 @@ SeekPlan SeekPlanner::To(const TailStart& start, bool goes_forward) const {
              std::holds_alternative<TailFromLatest>(start)) {
     skipped = absl::StrCat("the group skips the unread records from offset ",
                            old_.unread.offset.value(), " to ", end - 1);
+  } else if (!old_.stored.has_value()) {
+    // Only the members know where they would start, which may be after the time.
+    return Move(old_.unread,
+                "no position was stored, so the group gets all records; with a time, --forward "
+                "skips those before it");
   } else {
     return Stay(
         "the position stays, because it is behind that point; with a time, --forward skips "

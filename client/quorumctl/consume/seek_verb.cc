@@ -19,6 +19,7 @@
 #include "client/quorumctl/consume/group_lag.h"
 #include "client/quorumctl/consume/group_topics.h"
 #include "client/quorumctl/consume/seek_plan.h"
+#include "client/quorumctl/consume/stray_members.h"
 #include "client/quorumctl/keys/key_command.h"
 #include "client/quorumctl/records/reading.h"
 
@@ -46,10 +47,12 @@ Moves:
   - --to moves any position. While the group has members, it moves only positions that are gone.
   - A time and earliest only rewind, so a position that is behind that point stays, unless it is
     gone. latest, an offset, and a time with --forward can skip unread records, and say so.
+  - Without a stored position, such a rewind stores the first retained record.
   - A time is an append time or an age, such as 2026-01-31T12:00Z or 2h. A number is an offset.
 
 Writes:
   - Each partition moves by itself, and only if nobody has stored another position meanwhile.
+  - Nothing moves while members have joined the group's topic under a name that is no input's.
   - The command needs the role read on the input, and read and write on the group.
 
 Exit codes:
@@ -213,18 +216,21 @@ ExitCode SeekGroup::Conclude(Session& session, const std::vector<SeekStep>& step
 ExitCode SeekGroup::Run(Session& session) {
   if (const auto failed = topics.Describe(session, /*creates=*/false)) return *failed;
   if (const auto failed = CheckInput(session)) return *failed;
-  bool has_members = false;
-  if (goal.to.has_value()) {
-    const Result<v1::Owners> owners =
-        session.admin.DescribeOwners(topics.group_name, target.topic, session.Call());
-    if (!owners.ok()) return session.Fail(CallKind::kRead, What(target), owners.error(), Look());
-    has_members = !owners.value().members().empty();
+  const Result<v1::Owners> owners =
+      session.admin.DescribeOwners(topics.group_name, target.topic, session.Call());
+  if (!owners.ok()) return session.Fail(CallKind::kRead, What(target), owners.error(), Look());
+  const bool has_members = !owners.value().members().empty();
+  GroupCalls calls(session.client, session.timeout);
+  const auto strays = FindStrayNames(calls, topics.group, target.topic, owners.value());
+  if (!strays.ok()) return session.Fail(CallKind::kRead, What(target), strays.error(), Look());
+  if (!strays.value().empty()) {
+    const StrayText text = DescribeStrays(strays.value().front(), topics.group, target.topic);
+    return session.Abort(ExitCode::kRefused, What(target), text.why, text.advice);
   }
   std::vector<SeekStep> steps;
   for (uint32_t index = 0; index < topics.input.partition_count(); ++index) {
     if (target.partition.value_or(index) == index) steps.push_back({index});
   }
-  GroupCalls calls(session.client, session.timeout);
   calls.ForEach(steps.size(), [&](size_t at) { Take(calls, has_members, &steps[at]); });
   Print(session, steps);
   return Conclude(session, steps);

@@ -121,8 +121,8 @@ Settings:
                    one every tenth of that time, and at least every 2.5 s. From 500 ms to 1 hour;
                    default 10s
   lead.grace.ms    the time in which a disconnected member may reconnect. Below lead.timeout.ms, a
-                   crash fails over sooner, but two owners may overlap, so 300ms suits only consumer
-                   groups and fenced owners. A topic that shows no value has 300ms. While both are
+                   crash fails over sooner, but two owners may overlap, so shorten it only if all
+                   their effects are fenced. A topic that shows no value has 300ms. While both are
                    equal, a change of the timeout moves both. From 0 to the timeout; default
                    lead.timeout.ms
   lead.standbys    1 keeps a warm standby for each partition, and 0 none; default 0

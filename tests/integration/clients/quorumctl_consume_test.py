@@ -19,8 +19,9 @@ class ConsumeTest(ConsumeCase):
         self.append(numbers(101, 120), 2)
         values = self.drain("--create")
         self.assertIn("created the group", self.said())
-        # A description leaves out a grace of 300 ms.
-        self.assertNotIn("lead.grace.ms", self.json(f"topic describe {self.group}")["config"])
+        # A shorter grace would let the command of a disconnected member overtake the next one.
+        config = self.json(f"topic describe {self.group}")["config"]
+        self.assertEqual(config.get("lead.grace.ms"), "10000")
         self.assertCountEqual(values, numbers(1, 120))
         self.assertEqual([value for value in values if int(value) <= 100], numbers(1, 100))
         self.assertEqual((self.drain("--create"), self.said()), ([], ""))

@@ -6,6 +6,8 @@ usage: quorumctl_seek_test.py QUORUMD QUORUMCTL
 import json
 import re
 import shutil
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 import case_report
 from consume_case import PICKY, ConsumeCase, numbers
@@ -25,6 +27,20 @@ class SeekCase(ConsumeCase):
         before = self.ctl(f"list {self.group} -o json").stdout
         self.assertIn(reason, self.seek(options, code))
         self.assertEqual(self.ctl(f"list {self.group} -o json").stdout, before)
+
+    @contextmanager
+    def joined_as(self, name: str) -> Iterator[None]:
+        """A member of Lead on the group's topic, as one that is written with stubs."""
+        def has_member() -> bool:
+            return bool(self.json(f"owners {self.group} --name={name}").get("members"))
+
+        member = self.spawn(f"lead {self.group} --name={name} -- sleep 600")
+        try:
+            wait_until("the member has joined", has_member)
+            yield
+        finally:
+            member.terminate()
+            wait_until("the member has left", lambda: not has_member())
 
     def offset_of(self, value: str) -> str:
         lines = self.ctl(f"read {self.topic}:0 -o json-text").stdout.splitlines()
@@ -109,7 +125,7 @@ class SeekTest(SeekCase):
     def test_a_time_skips_no_unread_record(self) -> None:
         self.create(2)
         self.append(["1"])
-        self.stays(f"--to={FUTURE} --dry-run", 0, f"{self.topic}:0: the position stays")
+        self.stays(f"--to={FUTURE} --dry-run", 0, f"{self.topic}:0: no position was stored")
         self.drain()
         self.append(["2"])
         self.assertIn("--forward", self.seek(f"--to={FUTURE}", NOTHING_MOVED, ":0"))
@@ -118,6 +134,38 @@ class SeekTest(SeekCase):
         self.store("797")
         self.assertIn("misses any unread records", self.seek(f"--to={FUTURE}"))
         self.assertEqual(self.drain(), [])
+
+    def test_a_time_stores_a_position_where_none_is(self) -> None:
+        self.create()
+        self.append(["old"])
+        self.seek(f"--to={FUTURE}")
+        self.append(["new"])
+        self.assertEqual(self.drain("--from=latest"), ["old", "new"])
+
+    def test_members_under_another_name_are_noticed(self) -> None:
+        self.create()
+        self.append(["1"])
+        self.drain()
+        for name in ("lead", self.group):
+            with self.subTest(name), self.joined_as(name):
+                for move in ("--to=earliest", "--repair"):
+                    self.stays(move, REFUSED, f'under the name "{name}"')
+                report = self.ctl(f"lag {self.pair} -o json")
+                self.assertEqual(json.loads(report.stdout)["strayNames"], [name])
+                self.assertIn(f"--name={name}", report.stderr)
+                self.drain()
+                self.assertIn(f"--name={name}", self.said())
+
+    def test_members_of_another_input_are_no_strays(self) -> None:
+        self.create()
+        self.append(["1"])
+        self.ctl("topic create second-input")
+        # A position also names an input that the caller cannot see.
+        self.ctl(f"put {self.group}:0 unseen-input", stdin='{"offset":"1"}')
+        with self.joined_as("second-input"), self.joined_as("unseen-input"):
+            self.assertEqual(self.seek("--to=earliest"), "")
+            self.assertEqual((self.drain(), self.said()), (["1"], ""))
+            self.assertEqual(self.ctl(f"lag {self.pair}").stderr, "")
 
     def test_a_move_forward_says_what_it_skips(self) -> None:
         self.create()
