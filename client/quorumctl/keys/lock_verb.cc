@@ -51,7 +51,7 @@ Signals:
   - The command gets SIGTERM if quorumctl is asked to stop, and SIGKILL after --kill-after. It
     gets SIGKILL at once if the lock is lost or quorumctl is killed.
   - After the command's exit, the lock stays held until all descendants have ended. Those that
-    still run after --kill-after get SIGKILL, with a warning.
+    still run after --kill-after get SIGKILL, and an exit code of 0 then becomes 1.
 
 Exit codes:
   - The exit code is that of the command. It is 5 after --give-up-after, and 6 if the lock was
@@ -178,7 +178,7 @@ class LockRun {
     }
     // The command was not killed, so a lease that has run out did so after it.
     if (!error.has_value() || error->reason != v1::ERROR_REASON_CONDITION_FAILED) {
-      return static_cast<ExitCode>(end->code);
+      return static_cast<ExitCode>(Job::CodeOf(*end));
     }
     return session_.Abort(ExitCode::kUnknown, what() + ": the lock was lost while the command ran",
                           WhyLine(*error), "check what the command has done");

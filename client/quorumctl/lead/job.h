@@ -32,6 +32,10 @@ struct Job {
   // Returns the usage error, or "".
   std::string Check() const { return words.front().empty() ? "the command is empty" : ""; }
 
+  // The command's exit code, but never 0 if its descendants were killed before they had ended.
+  static int CodeOf(const SupervisedCommand::End& end) {
+    return end.code == 0 && end.killed_descendants ? static_cast<int>(ExitCode::kFailed) : end.code;
+  }
   // Explains a failed start, and warns of killed descendants.
   void Report(const Session& session, const std::string& what,
               const SupervisedCommand::End& end) const;

@@ -1,9 +1,6 @@
 // `quorumctl lead`. The member's thread for each partition runs the command. The main thread
 // decides when the member leaves.
 
-#include <sys/ioctl.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <atomic>
 #include <chrono>
@@ -27,6 +24,7 @@
 #include "client/quorumctl/lead/owned_command.h"
 #include "client/quorumctl/lead/queued_warnings.h"
 #include "client/quorumctl/lead/supervised_command.h"
+#include "client/quorumctl/lead/unread_input.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -49,7 +47,9 @@ Groups:
 The command:
   - Put -- before the command, or quorumctl takes the command's options for its own.
   - The command has no terminal, and inherits the output. It gets input only with --stdin, which
-    needs a topic of one partition. Input that it does not get causes a warning.
+    needs a topic of one partition.
+  - Without --stdin, input from a file or a pipeline is refused before the command starts. If that
+    input is for another program, add </dev/null.
   - QUORUM_LEAD_TOPIC, QUORUM_LEAD_PARTITION and QUORUM_LEAD_MEMBER name the grant.
   - QUORUM_LEAD_EPOCH and QUORUM_LEAD_TOKEN are the fencing token. The pair (epoch, token) increases
     with each new owner.
@@ -67,20 +67,25 @@ Events:
   - quorumctl is killed: a lead-keeper process sends SIGKILL to the command's process group. If the
     keeper is killed too, only the command's first process dies.
   - A member crashes or loses its connection: its partitions move after the topic's lead.grace.ms.
-    If that equals lead.timeout.ms, as in a new topic, its commands have ended by then. A grace such
-    as 300ms fails over sooner, but two commands may then run at once, and need the fencing token.
+    If that equals lead.timeout.ms, as in a new topic, its commands have ended by then. With a
+    shorter grace two commands may run at once, so all their effects must be fenced.
   - A command fails: the other commands get SIGTERM, and quorumctl exits.
   - A command exits before its descendants: the partition stays owned until they have ended. Those
-    that still run after --kill-after get SIGKILL, with a warning.
+    that still run after --kill-after get SIGKILL, and the command then counts as failed.
 
 Exit codes:
   - 0 if all commands succeed.
   - The code of the first command that fails: 128 plus a signal, 127 if the command is not found,
     and 126 if it cannot start for another reason.
+  - 1 if the descendants of a command were killed, or if input has arrived that no command got.
+  - 2 if such input was there before the first command, which then has not started.
   - 5 after --give-up-after, or 6 if a command had to be stopped earlier.
   - 6 if a command with --stdin was stopped, because such a command does not start again.
   - 1 if the member is replaced, 3 if the topic is deleted, and 7 if access is revoked. The commands
     get SIGKILL.)";
+
+constexpr char kUnreadInputAdvice[] =
+    "add --stdin to pass the input on, or </dev/null if it is for another program";
 
 struct LeadCommand : GroupCommand {
   Job job;
@@ -98,6 +103,16 @@ struct LeadCommand : GroupCommand {
   std::string Check(const Globals&) override { return job.Check(); }
   Need Needs() const override { return {v1::ACCESS_ROLE_FENCE, topic}; }
   ExitCode Run(Session& session) override;
+
+  // Whether a command would not get the data on standard input, if there is any.
+  bool DropsInput(const Session& session) const {
+    return !job.passes_input && !session.streams.in_is_terminal;
+  }
+  ExitCode RefuseInput(const Session& session) const {
+    return session.Abort(ExitCode::kUsage, "lead " + topic,
+                         "the command would not get the standard input, so it has not started",
+                         kUnreadInputAdvice);
+  }
 };
 
 class LeadRun {
@@ -120,8 +135,8 @@ class LeadRun {
   bool ExpectsMore(const std::set<uint32_t>& succeeded);
   // Tells a person once whom this member waits for.
   void NoteOwners();
-  // Warns once if standard input has data that the command does not get.
-  void WarnOfUnreadInput() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // The exit code if all commands have succeeded.
+  ExitCode Succeed() const;
 
   const LeadCommand& command_;
   Session& session_;
@@ -137,7 +152,6 @@ class LeadRun {
   std::optional<MonoTime> first_start_ ABSL_GUARDED_BY(mutex_);
   bool has_succeeded_ ABSL_GUARDED_BY(mutex_) = false;
   bool has_stopped_ ABSL_GUARDED_BY(mutex_) = false;
-  bool told_input_ ABSL_GUARDED_BY(mutex_) = false;
   std::optional<int> failure_ ABSL_GUARDED_BY(mutex_);
   // The main thread's: since when the member has joined and runs no command.
   std::optional<MonoTime> idle_since_;
@@ -164,6 +178,10 @@ void LeadRun::Own(Shard& shard) {
   {
     MutexLock lock(&mutex_);
     if (!first_start_.has_value()) {
+      if (!failure_.has_value() && command_.DropsInput(session_) && HasUnreadInput()) {
+        failure_ = static_cast<int>(command_.RefuseInput(session_));
+      }
+      if (failure_.has_value()) return;
       first_start_ = clock_.Now();
     } else if (command_.job.passes_input) {
       // A second command would get the rest of the input, or nothing, and might report success.
@@ -190,8 +208,8 @@ void LeadRun::Own(Shard& shard) {
           partition.ToString(), shard.state() == Shard::State::kRevoked ? " moves" : " is lost",
           ", so its command was stopped"));
     }
-    if (end.code != 0) {
-      failure_ = failure_.value_or(end.code);
+    if (const int code = Job::CodeOf(end); code != 0) {
+      failure_ = failure_.value_or(code);
       return;
     }
     has_succeeded_ = true;
@@ -276,15 +294,13 @@ void LeadRun::NoteOwners() {
                              absl::StrJoin(names, ", ")));
 }
 
-void LeadRun::WarnOfUnreadInput() {
-  if (command_.job.passes_input || session_.streams.in_is_terminal) return;
-  if (told_input_ || !first_start_.has_value()) return;
-  int unread = 0;
-  if (ioctl(STDIN_FILENO, FIONREAD, &unread) != 0 || unread == 0) return;
-  told_input_ = true;
-  session_.Warn(
-      "the command does not get the data on standard input; add --stdin to pass it on, or "
-      "</dev/null if it is for another program");
+// Input that arrives after the start only changes the exit code, because a kill would leave half a
+// job.
+ExitCode LeadRun::Succeed() const {
+  if (!command_.DropsInput(session_) || !HasUnreadInput()) return ExitCode::kDone;
+  return session_.Abort(ExitCode::kFailed, "lead " + command_.topic,
+                        "the command has run without the data on standard input",
+                        absl::StrCat("check what the command has done; ", kUnreadInputAdvice));
 }
 
 ExitCode LeadRun::Run(const StopSignals& signals) {
@@ -294,12 +310,12 @@ ExitCode LeadRun::Run(const StopSignals& signals) {
     code = Verdict();
     MutexLock lock(&mutex_);
     warnings_.Tell(session_);
-    WarnOfUnreadInput();
   }
   stopping_ = true;
   member_.Leave();
   const std::optional<Error> error = member_.Wait();
   warnings_.Tell(session_);
+  if (code == ExitCode::kDone) return Succeed();
   if (code.has_value() || !error.has_value()) return code.value_or(ExitCode::kDone);
   if (IsOwnLimit(*error)) {
     return session_.Abort(ExitCode::kFailed, "lead " + command_.topic, error->message,
@@ -310,6 +326,7 @@ ExitCode LeadRun::Run(const StopSignals& signals) {
 }
 
 ExitCode LeadCommand::Run(Session& session) {
+  if (DropsInput(session) && (IsInputOfPipeline() || HasUnreadInput())) return RefuseInput(session);
   if (job.passes_input) {
     const auto owners = session.admin.DescribeOwners(topic, name, session.Call());
     if (!owners.ok()) {

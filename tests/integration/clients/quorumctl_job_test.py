@@ -6,6 +6,7 @@ usage: quorumctl_job_test.py QUORUMD QUORUMCTL
 import gzip
 import os
 import re
+import shlex
 import signal
 import subprocess
 from pathlib import Path
@@ -81,8 +82,8 @@ class JobCases:
             self.assertRegex("".join(iter(screen.readline, "end\n")), f"held by .*{name}\n")
         self.finishes_alone(holder, 7)
 
-    def test_a_descendant_that_stays_is_killed_with_a_warning(self):
-        out, err = self.ends(self.start("--kill-after=100ms", "setsid sleep 600 & echo $!"), 0)
+    def test_a_descendant_that_stays_is_killed_and_fails_the_job(self):
+        out, err = self.ends(self.start("--kill-after=100ms", "setsid sleep 600 & echo $!"), 1)
         self.assertRegex(err, "warning: .* killed.*--kill-after")
         self.assertFalse(Path(f"/proc/{int(out)}").exists())
 
@@ -157,15 +158,42 @@ class LeadJobTest(JobCases, KeyCase):
     words = "lead {}"
     code_after_deletion = 3
 
-    def test_input_that_the_command_does_not_get_causes_one_warning(self):
+    def test_input_that_the_command_would_not_get_starts_nothing(self):
         self.assertEqual(self.ctl(f"{self.verb} -- cat").stderr, "", "cron gives an empty pipe")
-        job = self.start("", "cat; touch started; until [ -e go ]; do sleep 0.05; done",
+        self.refuses(f"{self.verb} -- touch {self.here}/started", 2, "add --stdin", "1\n2\n")
+        with (self.here / "image").open("w+") as image:
+            image.truncate(4 << 30)
+            self.assertIn("add --stdin", self.ends(self.start("", "touch started", image), 2)[1])
+        self.assertFalse((self.here / "started").exists())
+
+    def test_a_pipeline_is_refused_before_its_first_byte(self):
+        lead = f"{shlex.quote(QUORUMCTL)} {self.verb} -- touch started"
+        # lead starts when the writer has its pipe, and ends before the writer writes.
+        line = ("{ touch ready; until [ -e ended ]; do sleep 0.05; done; echo dump; } | "
+                f"{{ until [ -e ready ]; do sleep 0.05; done; {lead}; echo $?; touch ended; }}")
+        done = subprocess.run(["bash", "-c", line], capture_output=True, text=True, cwd=self.here,
+                              env=self.environment, timeout=WAIT_SECONDS, check=False)
+        self.assertEqual((done.stdout, (self.here / "started").exists()), ("2\n", False))
+
+    def test_input_that_arrives_during_the_wait_starts_nothing(self):
+        holder = self.start("--kill-after=1h", ORPHAN)
+        self.await_file("started")
+        waiter = self.start("--member=waiter", "touch second", subprocess.PIPE)
+        wait_until("both have joined", lambda: "waiter" in str(self.json(f"owners {self.topic}")))
+        print("late", file=waiter.stdin, flush=True)
+        (self.here / "go").touch()
+        self.ends(holder, 7)
+        self.ends(waiter, 2)
+        self.assertFalse((self.here / "second").exists())
+
+    def test_input_after_the_start_fails_the_job_but_lets_it_finish(self):
+        job = self.start("", "cat; touch started; until [ -e go ]; do sleep 0.05; done; echo end",
                          subprocess.PIPE)
         self.await_file("started")
         print("late", file=job.stdin, flush=True)
         (self.here / "go").touch()
-        out, err = self.ends(job, 0)
-        self.assertEqual((out, err.count("add --stdin")), ("", 1))
+        out, err = self.ends(job, 1)
+        self.assertEqual((out, err.count("add --stdin")), ("end\n", 1))
 
     def test_several_commands_cannot_share_the_input(self):
         self.ctl("topic create several --partitions=2")
