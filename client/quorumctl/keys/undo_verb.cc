@@ -87,40 +87,42 @@ class Undo {
                    const KeyPlace place(*write.partition, write.put.binary_key());
                    --(write.deletes ? deleted_ : restored_);
                    written_.erase(place);
-                   ++refused_;
-                   Keep(place, error.reason == v1::ERROR_REASON_CONDITION_FAILED ? kLaterWrite
-                               : error.reason == v1::ERROR_REASON_QUOTA_EXCEEDED ? "tenant-full"
-                                                                                 : "value-size");
+                   const bool raced = error.reason == v1::ERROR_REASON_CONDITION_FAILED;
+                   const bool full = error.reason == v1::ERROR_REASON_QUOTA_EXCEEDED;
+                   ++(raced ? raced_ : refused_);
+                   Keep(place, raced ? kLaterWrite : full ? "tenant-full" : "value-size");
                  }) {}
 
   ExitCode Run() {
     session_.Note(absl::StrCat(command_.dry_run ? "dry run of " : "undoing ", times_));
     ListDamagedKeys();
-    const PastKeys::Entries& last = scanned_.writes.last();
-    for (const auto& [place, entry] : last) {
+    for (const auto& [place, entry] : scanned_.writes.last()) {
       if (IsSame(place, entry)) {
         ++unchanged_;
       } else if (const char* reason = WhyKept(place, entry); reason == nullptr) {
-        Revert(place, entry);
+        Plan(place, entry);
       } else if (!scanned_.writes.IsWrittenInPeriod(place)) {
         Keep(place, reason);
       }
-      if (batches_.failure().has_value()) break;
-      if (++seen_ % kKeysPerProgress == 0 && !command_.dry_run) {
-        session_.streams.out.flush();
-        session_.ShowProgress("of the keys", static_cast<uint64_t>(seen_), last.size());
-      }
     }
-    batches_.Flush();
+    session_.streams.out.flush();
+    const auto total = static_cast<uint64_t>(restored_ + deleted_);
+    for (const auto* places : {&freeing_, &creating_, &growing_}) RevertAll(*places, total);
     if (batches_.failure().has_value()) return Fail(batches_.failure()->error);
     Summarize();
     AdviseToFinish();
     if (!written_.empty()) AdviseToReverse();
-    return ExitCode::kDone;
+    if (refused_ == 0) return ExitCode::kDone;
+    session_.Explain(what_ + ": incomplete",
+                     absl::StrCat("keys whose old value is refused stay damaged: ", refused_),
+                     "for tenant-full, raise tenant.bytes and run the command again with " +
+                         times_ + "; for key-size and value-size, append the value of get --at");
+    return ExitCode::kFailed;
   }
 
  private:
   static constexpr char kLaterWrite[] = "later-write";
+  static constexpr char kKeySize[] = "key-size";
 
   // Null if the key had no value.
   const v1::KeyEntry* OldOf(const KeyPlace& place) const {
@@ -144,7 +146,7 @@ class Undo {
     }
     if (old == nullptr) return command_.keep_new ? "new" : nullptr;
     const size_t key_bytes = place.second.size();
-    return key_bytes == 0 || key_bytes > kPutKeyBytesMax ? "key-size" : nullptr;
+    return key_bytes == 0 || key_bytes > kPutKeyBytesMax ? kKeySize : nullptr;
   }
 
   // In a busy topic, the few kept keys that the mistake has touched would be lost among the others.
@@ -168,12 +170,35 @@ class Undo {
     session_.streams.out.flush();
   }
 
-  void Revert(const KeyPlace& place, const v1::KeyEntry& last) {
+  void Plan(const KeyPlace& place, const v1::KeyEntry& last) {
     const v1::KeyEntry* old = OldOf(place);
     ++(old == nullptr ? deleted_ : restored_);
     if (command_.dry_run)
       return old == nullptr ? Print("delete", place) : Print("put", place, &ValueOf(*old));
-    KeyBatches::Write write{seen_,
+    if (last.deleted()) {
+      creating_.push_back(&place);
+    } else {
+      const bool grows = old != nullptr && ValueOf(*old).size() > ValueOf(last).size();
+      (grows ? growing_ : freeing_).push_back(&place);
+    }
+  }
+
+  // Returns when these writes have ended, so that later ones find the room that they have freed.
+  void RevertAll(const std::vector<const KeyPlace*>& places, uint64_t total) {
+    for (const KeyPlace* place : places) {
+      if (batches_.failure().has_value()) break;
+      Revert(*place);
+      if (++sent_ % kKeysPerProgress != 0) continue;
+      session_.streams.out.flush();
+      session_.ShowProgress("of the keys", static_cast<uint64_t>(sent_), total);
+    }
+    batches_.Flush();
+  }
+
+  void Revert(const KeyPlace& place) {
+    const v1::KeyEntry& last = scanned_.writes.last().at(place);
+    const v1::KeyEntry* old = OldOf(place);
+    KeyBatches::Write write{sent_,
                             place.first,
                             {},
                             last.deleted(),
@@ -187,6 +212,7 @@ class Undo {
 
   void Keep(const KeyPlace& place, const char* reason) {
     ++kept_;
+    if (reason == kKeySize) ++refused_;
     Print("keep", place, nullptr, reason);
   }
 
@@ -250,11 +276,9 @@ class Undo {
   }
 
   void AdviseToFinish() const {
-    if (refused_ > 0) {
-      session_.Warn(absl::StrCat(
-          "keys that were written during the undo, or whose old value was refused, may still be "
-          "damaged: ",
-          refused_));
+    if (raced_ > 0) {
+      session_.Warn(
+          absl::StrCat("keys that were written during the undo may still be damaged: ", raced_));
     }
     if (kept_at_until_ > 0) {
       session_.Warn(absl::StrCat(
@@ -315,12 +339,18 @@ class Undo {
   const std::string what_ = "undo in " + command_.target.ToString();
   const std::string times_ = scanned_.period.ToString();
   std::set<KeyPlace> written_;
-  int64_t seen_ = 0;
+  // The planned writes, in the order that needs the least room. New keys precede larger values,
+  // because tenant.bytes allows those twice as much.
+  std::vector<const KeyPlace*> freeing_;
+  std::vector<const KeyPlace*> creating_;
+  std::vector<const KeyPlace*> growing_;
+  int64_t sent_ = 0;
   int64_t restored_ = 0;
   int64_t deleted_ = 0;
   int64_t unchanged_ = 0;
   int64_t kept_ = 0;
   // Parts of `kept_`.
+  int64_t raced_ = 0;
   int64_t refused_ = 0;
   int64_t kept_at_until_ = 0;
   int64_t kept_repeated_ = 0;
@@ -359,6 +389,7 @@ What is reverted:
   - quorumctl history shows the times; a time without a zone is UTC.
   - The topic's history must reach back to --since; otherwise nothing is written, and the exit
     code is 1.
+  - The writes that free room come first, so the bad keys do not count against tenant.bytes.
 
 These keys are kept as they are, and listed with the reason:
   later-write  the key was written from --until on, or during the undo
@@ -368,6 +399,7 @@ These keys are kept as they are, and listed with the reason:
   key-size     it is empty or above 4 KiB, so only append can write it
   value-size   a Put refuses its old value, which --dry-run does not foresee
   tenant-full  its old value exceeds tenant.bytes, likewise. Raise that, and repeat the undo
+After one of the last three, the other keys are reverted, and the exit code is 1.
 
 The warnings, and what to do:
   kept keys that were written in the period may still be damaged

@@ -45,9 +45,10 @@ def from_now_on():
 class UndoCase(HistoryCase):
     node_count = 1
 
-    def undo(self, words):
+    def undo(self, words, code=0):
         """Returns the counts that are not 0, and the reason for each kept key."""
-        *rows, last = self.rows(f"undo {words}")
+        lines = self.ctl(f"undo {words} -o json-text", code).stdout.splitlines()
+        *rows, last = map(json.loads, lines)
         return counts(last), {row["keyText"]: row["reason"] for row in rows
                               if row["action"] == "keep"}
 
@@ -115,8 +116,25 @@ class UndoTest(UndoCase):
         times = from_now_on()
         keys.must("Txn", deletes=[{"key": "full/k"}, {"key": "small/k"}])
         mark()
-        self.assertEqual(self.undo(f"tenants --all {times}")[1], {"full/k": "tenant-full"})
+        self.assertEqual(self.undo(f"tenants --all {times}", 1)[1], {"full/k": "tenant-full"})
         self.assertEqual(keys.map(), {"small/k": "old"})
+
+    def test_a_state_that_fitted_the_limit_returns_whole(self):
+        (keys,) = self.create("renamed", config=KEPT | {"key.partitioner": "prefix",
+                                                       "tenant.bytes": str(128 * KIB)})
+        # The bad deploy shrinks the large value, and replaces the others with keys that sort later.
+        old = {f"acme/db{number}": "v" * 1000 for number in range(100)}
+        keys.fill(old | {"acme/a-status": "small"})
+        old["acme/a-status"] = "v" * 100 * KIB
+        keys.put("acme/a-status", old["acme/a-status"])
+        times = from_now_on()
+        self.ctl("delete renamed --prefix=acme/db")
+        keys.put("acme/a-status", "small")
+        keys.fill({f"acme/v2-db{number}": "v" * 1000 for number in range(100)})
+        mark()
+        self.assertEqual(self.undo(f"renamed --all {times}"),
+                         ({"restored": 101, "deleted": 100}, {}))
+        self.assertTrue(keys.map() == old)
 
     def test_keep_new_deletes_no_key_and_neither_does_its_reverse(self):
         (keys,) = self.create("objects", config=KEPT)
@@ -270,7 +288,7 @@ class UndoTest(UndoCase):
         put(*place, **{"": "old", long: "old", "large": "v" * 2 * MIB, "z": "old"})
         times = from_now_on()
         put(*place, **{"": None, long: None, "large": None, "z": None, f"{long}new": "bad"})
-        _, kept = self.undo(f"appended --all {times}")
+        _, kept = self.undo(f"appended --all {times}", 1)
         self.assertEqual(kept, {"": "key-size", long: "key-size", "large": "value-size"})
         self.assertEqual(keys.map(), {"z": "old"})
 
