@@ -10,6 +10,7 @@
 #include "absl/strings/strip.h"
 #include "client/quorumctl/cli/messages.h"
 #include "client/quorumctl/cli/suggestion.h"
+#include "client/quorumctl/security/access_calls.h"
 #include "client/quorumctl/security/access_changes.h"
 
 namespace quorum::client::quorumctl {
@@ -25,7 +26,11 @@ The file has the format of access list -o json:
    "quotas": [{"principal": "cn:shop", "writeBytesPerSecond": "10MiB", "callsMax": 100}],
    "topicQuotas": [{"topic": "team-*", "partitionsMax": 64}], "tokens": [{"name": "ci"}]}
 
-The whole file is validated first. Up to 1000 changes are atomic. A file cannot create tokens.
+The whole file is validated first, also against the limit of 10000 entries of each kind. Up to 1000
+changes are atomic. Beyond that, additions come before deletions. If the limit leaves no room for
+that, the ACL entries of each principal change together.
+
+A file cannot create tokens. If the cluster lacks one, the rest is applied, and the exit code is 1.
 
 The command refuses to prune all administrators, and --prune-tokens requires a tokens list.)";
 
@@ -63,6 +68,19 @@ bool AdmitsAdministrator(const AccessLists& lists, const std::vector<std::string
   });
 }
 
+// Returns kDone if the cluster has all tokens of the file.
+ExitCode ExplainMissingTokens(const AccessLists& wanted, const AccessLists& present,
+                              const Session& session) {
+  ExitCode code = ExitCode::kDone;
+  for (const v1::StaticToken& token : wanted.tokens()) {
+    if (HasToken(present, token.name())) continue;
+    session.Explain("apply access: incomplete", "a file cannot restore the token " + token.name(),
+                    "give its holder a new one: " + Suggest("token create", {token.name()}));
+    code = ExitCode::kFailed;
+  }
+  return code;
+}
+
 ExitCode AccessApply::Run(Session& session) {
   const std::string what = "apply access";
   absl::StatusOr<AccessFile> file = session.ReadInput(path, ReadAccessFile);
@@ -78,7 +96,7 @@ ExitCode AccessApply::Run(Session& session) {
   const AccessLists& wanted = file->lists;
   const Result<AccessLists> present = session.admin.DescribeAccess(session.Call());
   if (!present.ok()) return session.Fail(CallKind::kRead, what, present.error(), kAccessListHint);
-  const auto refuse = [&](const char* why, const char* advice) {
+  const auto refuse = [&](const std::string& why, const char* advice) {
     return session.Abort(ExitCode::kRefused, what, why, advice);
   };
   if (prune && HasAdministrator(present.value()) && !HasAdministrator(wanted)) {
@@ -99,7 +117,12 @@ ExitCode AccessApply::Run(Session& session) {
     }
     for (const std::string& name : unlisted) changes.emplace_back().add_delete_tokens(name);
   }
-  const ExitCode code = SendAccessChanges(what, changes, dry_run, session);
+  const absl::StatusOr<AccessChanges> calls = DivideIntoCalls(changes, present.value());
+  if (!calls.ok()) {
+    return refuse(std::string(calls.status().message()),
+                  "delete entries, or replace several with a pattern that ends in *");
+  }
+  const ExitCode code = SendAccessChanges(what, *calls, dry_run, session);
   if (code != ExitCode::kDone) return code;
   for (const v1::AlterAccessRequest& change : changes) {
     session.Tell({{"change", AccessCommandLine(change)}, {"done", !dry_run}},
@@ -110,11 +133,7 @@ ExitCode AccessApply::Run(Session& session) {
     session.Warn(absl::StrCat("tokens that the file lacks stay valid without --prune-tokens: ",
                               absl::StrJoin(unlisted, ", ")));
   }
-  for (const v1::StaticToken& token : wanted.tokens()) {
-    if (HasToken(present.value(), token.name())) continue;
-    session.Warn("a file cannot restore a token; run: " + Suggest("token create", {token.name()}));
-  }
-  return code;
+  return ExplainMissingTokens(wanted, present.value(), session);
 }
 
 const Verb<AccessApply> kAccessApply("access apply", kAccessApplyHelp);

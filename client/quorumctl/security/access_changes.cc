@@ -7,7 +7,6 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
-#include "base/access/entries.h"
 #include "client/quorumctl/cli/node_views.h"
 
 namespace quorum::client::quorumctl {
@@ -162,22 +161,26 @@ bool HasDeleted(const AccessLists& lists, const v1::AlterAccessRequest& change) 
                         });
 }
 
+// Any other refusal names one entry of a list, such as put_grants[3].
+bool IsOverEntryLimit(const Error& error) {
+  return absl::c_any_of(error.violations, [](const std::string& violation) {
+    return violation.starts_with("put_grants: ") || violation.starts_with("put_quotas: ") ||
+           violation.starts_with("put_topic_quotas: ");
+  });
+}
+
 }  // namespace
 
-ExitCode SendAccessChanges(const std::string& what, const AccessChanges& changes, bool dry_run,
+ExitCode SendAccessChanges(const std::string& what, const AccessChanges& calls, bool dry_run,
                            const Session& session) {
-  AccessChanges calls;
-  for (size_t i = 0; i < changes.size(); ++i) {
-    if (i % access::kChangeEntriesMax == 0) calls.emplace_back();
-    calls.back().MergeFrom(changes[i]);
-  }
   // A wrong entry in the last call must not leave the first one done.
   if (dry_run || calls.size() > 1) {
     for (v1::AlterAccessRequest call : calls) {
       call.set_validate_only(true);
       const Result<int64_t> checked = session.admin.AlterAccess(call, session.Call());
-      if (!checked.ok())
-        return session.Fail(CallKind::kChange, what, checked.error(), kAccessListHint);
+      // The controller counts without the room that earlier calls free.
+      if (checked.ok() || (calls.size() > 1 && IsOverEntryLimit(checked.error()))) continue;
+      return session.Fail(CallKind::kChange, what, checked.error(), kAccessListHint);
     }
   }
   if (dry_run || calls.empty()) return ExitCode::kDone;

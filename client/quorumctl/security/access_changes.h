@@ -18,9 +18,9 @@ using AccessChanges = std::vector<v1::AlterAccessRequest>;
 // The command that error messages suggest for checking the current state.
 inline constexpr char kAccessListHint[] = "quorumctl access list";
 
-// Sends the changes in as few requests as possible, and waits until the nodes have applied them.
+// Sends the calls in their order, and waits until the nodes have applied them.
 // `what` names the operation in error messages.
-ExitCode SendAccessChanges(const std::string& what, const AccessChanges& changes, bool dry_run,
+ExitCode SendAccessChanges(const std::string& what, const AccessChanges& calls, bool dry_run,
                            const Session& session);
 
 // A subcommand that adds or deletes one entry.

@@ -187,10 +187,9 @@ std::vector<v1::AlterAccessRequest> PlanAccess(const AccessLists& wanted,
   for (const auto& quota : EntriesNotIn(present.topic_quotas(), wanted.topic_quotas(), false)) {
     changes.emplace_back().add_delete_topic_quotas(quota.topic());
   }
-  std::vector<v1::AccessGrant> revoked = EntriesNotIn(present.grants(), wanted.grants(), false);
-  std::stable_partition(revoked.begin(), revoked.end(),
-                        [](const auto& grant) { return grant.role() != v1::ACCESS_ROLE_ADMIN; });
-  for (const auto& grant : revoked) *changes.emplace_back().add_delete_grants() = grant;
+  for (const auto& grant : EntriesNotIn(present.grants(), wanted.grants(), false)) {
+    *changes.emplace_back().add_delete_grants() = grant;
+  }
   return changes;
 }
 

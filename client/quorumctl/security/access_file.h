@@ -35,8 +35,7 @@ std::optional<uint64_t> ParseRate(const std::string& text);
 
 // The changes, of one entry each, that give `present` the ACL entries and quotas of `wanted`. With
 // `prune` they delete all others. Tokens are untouched, because a listing lacks their hashes.
-// Deletions come last, those of administrators at the very end, so that the caller stays authorized
-// until then.
+// Deletions come last.
 std::vector<v1::AlterAccessRequest> PlanAccess(const AccessLists& wanted,
                                                const AccessLists& present, bool prune);
 
