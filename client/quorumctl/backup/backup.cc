@@ -6,7 +6,6 @@
 #include <cstddef>
 #include <filesystem>
 #include <optional>
-#include <set>
 #include <string>
 #include <system_error>
 #include <vector>
@@ -14,7 +13,6 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "base/system_clock.h"
 #include "client/quorumctl/backup/backup_copy.h"
 #include "client/quorumctl/backup/backup_folder.h"
@@ -40,9 +38,12 @@ What is copied:
     before the backup began.
   - After an interruption, the same command resumes. It never modifies a complete backup.
   - Only the owner can read the files.
-  - A backup warns if it cannot confirm the partition count of a topic.
+  - If no node can confirm the partition counts, as without a controller, the backup is saved but
+    fails. It prunes nothing, and verify --complete refuses it.
 
 Topics that fail:
+  - --all copies nothing and exits with 7 if ACLs hide a topic from you. Name the topics then, or
+    get the role read on *.
   - --all leaves out a topic that cannot be read, saves the others, and fails. A rerun with the
     same directory adds the missing topics.
   - With --into, fix or delete that topic soon. A backup that lacks a topic prunes nothing, and
@@ -67,7 +68,7 @@ A series of backups:
     base.
   - An interrupted backup is removed.
   - After a success, --keep removes the oldest backups of this cluster, and nothing else. It
-    keeps a backup that is being read, and the last backup of a topic that ACLs may hide.
+    keeps a backup that is being read.
   - If the volume fills up, the command verifies the newest backups, prunes, and tries once
     more.
   - A cluster without topics gets no backup; the exit code is 0.)";
@@ -162,19 +163,8 @@ bool IsIntact(const std::string& folder, const BackupManifest& manifest, const S
 // Returns how many it has removed.
 Result<size_t> Prune(const BackupCommand& command, const File& folder, const Series& series,
                      const BackupManifest& live, bool has_new, const Session& session) {
-  const bool may_hide = MayHideTopics(session);
   size_t kept = has_new ? 1 : 0;
   size_t removed = 0;
-  std::set<std::string> kept_topics;
-  // Returns the topics that no kept backup had.
-  const auto keep_topics = [&kept_topics](const BackupManifest& manifest) {
-    std::vector<std::string> added;
-    for (const BackupTopic& topic : manifest.topics) {
-      if (kept_topics.insert(topic.name).second) added.push_back(topic.name);
-    }
-    return absl::StrJoin(added, ", ");
-  };
-  if (has_new) keep_topics(live);
   for (auto name = series.dated.rbegin(); name != series.dated.rend(); ++name) {
     const std::string path = PathInSeries(command, *name);
     const Result<BackupManifest> manifest = ReadManifest(path);
@@ -185,11 +175,7 @@ Result<size_t> Prune(const BackupCommand& command, const File& folder, const Ser
       session.Warn(path + " is kept, because it is not a complete backup of this cluster");
     } else if (kept < *command.keep) {
       if (!has_new && !IsIntact(path, manifest.value(), session)) continue;
-      if (!manifest.value().lacks_topics) ++kept;
-      keep_topics(manifest.value());
-    } else if (const std::string last = keep_topics(manifest.value()); may_hide && !last.empty()) {
-      session.Warn(absl::StrCat(
-          path, " is kept, because it is the last backup of topics that ACLs may hide: ", last));
+      if (!manifest.value().lacks_topics && !manifest.value().stale) ++kept;
     } else if (const auto files = ListBackupFiles(path); !files.ok()) {
       session.Warn(files.error().message);
     } else if (const Result<File> old = File::Open(path, File::Mode::kFolder);
@@ -231,10 +217,9 @@ ExitCode ExtendSeries(const BackupCommand& command, const Session& session) {
     const auto error = RemovePartial(PathInSeries(command, name));
     if (error.has_value()) session.Warn(error->message);
   }
-  const Result<std::vector<Topic>> topics = session.admin.ListTopics(false, session.Call());
+  const Result<std::vector<Topic>> topics = ListEveryTopic(session);
   if (!topics.ok()) return session.Fail(CallKind::kRead, what, topics.error(), "quorumctl status");
   if (topics.value().empty()) {
-    WarnOfHiddenTopics(session);
     return session.Done({{"outcome", "empty"}}, "the cluster has no topic, so no backup was made");
   }
   const std::string made =

@@ -107,21 +107,19 @@ Result<BackupTopic> PlanTopic(const std::string& name, const BackupManifest& man
 
 // A node that is cut off from the metadata log may report an old partition count. But only a node
 // with current metadata denies that the next partition exists.
-void WarnOfUnconfirmedCounts(const BackupManifest& manifest, const Session& session) {
-  CallOptions brief = session.Call();
-  brief.timeout = std::min<Duration>(brief.timeout, std::chrono::seconds(5));
+bool AreCountsConfirmed(const BackupManifest& manifest, const Session& session) {
   for (const BackupTopic& topic : manifest.topics) {
     const auto count = static_cast<uint32_t>(topic.partitions.size());
     // With a single partition, the client would first look for its leader.
-    const Result<TopicOffsets> next = session.admin.ListOffsets(topic.name, {0, count}, brief);
+    const Result<TopicOffsets> next =
+        session.admin.ListOffsets(topic.name, {0, count}, session.Call());
     const std::optional<Error> error =
         next.ok() ? EntryErrorOf(next.value().partitions(1)) : next.error();
-    if (error.has_value() && error->reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) continue;
-    session.Warn(
-        "cannot confirm the partition counts, so this backup may lack partitions that were added "
-        "recently");
-    return;
+    if (!error.has_value() || error->reason != v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) {
+      return false;
+    }
   }
+  return true;
 }
 
 Result<BackupManifest> Resume(const Backup& command, const std::string& cluster_id) {
@@ -251,9 +249,8 @@ class BackupRun {
     manifest_.stale |= command.stale_ok;
     std::set<std::string> names = command.topics;
     if (manifest_.all) {
-      const Result<std::vector<Topic>> topics = session_.admin.ListTopics(false, session_.Call());
+      const Result<std::vector<Topic>> topics = ListEveryTopic(session_);
       if (!topics.ok()) return topics.error();
-      WarnOfHiddenTopics(session_);
       for (const Topic& topic : topics.value()) names.insert(topic.name());
     }
     for (const BackupTopic& topic : manifest_.topics) names.erase(topic.name);
@@ -265,7 +262,7 @@ class BackupRun {
         return topic.error();
       }
     }
-    if (!manifest_.stale) WarnOfUnconfirmedCounts(manifest_, session_);
+    manifest_.stale = manifest_.stale || !AreCountsConfirmed(manifest_, session_);
     return manifest_.topics.empty() ? omission_ : std::nullopt;
   }
 
@@ -427,6 +424,22 @@ std::string AdviceAfterCopy(const Error& error, const Backup& command) {
   }
 }
 
+// For a backup that was saved. It fails if it may hold less than the command asks for.
+ExitCode ConcludeCopy(const std::string& what, const Backup& command,
+                      const BackupManifest& manifest, const std::optional<Error>& omission,
+                      const Session& session) {
+  if (omission.has_value()) {
+    return session.GiveUp(
+        what, *omission,
+        IsLostSnapshot(*omission) ? AdviceAfterLostSnapshot(*omission) : kRerunAdvice);
+  }
+  if (!manifest.stale || command.stale_ok) return ExitCode::kDone;
+  session.Explain(what + ": saved, but it may be incomplete",
+                  "the nodes cannot confirm that it has all partitions and records",
+                  "make a new backup when quorumctl status is healthy, and keep the older ones");
+  return ExitCode::kFailed;
+}
+
 }  // namespace
 
 ExitCode CopyTopics(const Backup& command, const Session& session) {
@@ -478,11 +491,7 @@ ExitCode CopyTopics(const Backup& command, const Session& session) {
   for (const BackupTopic& topic : manifest.value().topics)
     TellTopic("saved", topic, manifest.value(), session);
   WarnOfGaps(manifest.value(), session);
-  const std::optional<Error>& omission = run.omission();
-  if (!omission.has_value()) return ExitCode::kDone;
-  return session.GiveUp(
-      what, *omission,
-      IsLostSnapshot(*omission) ? AdviceAfterLostSnapshot(*omission) : kRerunAdvice);
+  return ConcludeCopy(what, command, manifest.value(), run.omission(), session);
 }
 
 }  // namespace quorum::client::quorumctl

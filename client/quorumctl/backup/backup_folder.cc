@@ -269,8 +269,8 @@ void WarnOfGaps(const BackupManifest& manifest, const Session& session) {
   if (manifest.lacks_topics) session.Warn("this backup lacks topics that could not be read");
   if (manifest.stale) {
     session.Warn(
-        "this backup was taken without a leader, by --stale-ok or quorumd dump: it may be old, and "
-        "lack committed records");
+        "this backup was taken without a leader or controller, as by --stale-ok or quorumd dump: "
+        "it may be old, and lack committed records");
   }
 }
 

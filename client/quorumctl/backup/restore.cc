@@ -55,7 +55,7 @@ What is restored:
 Failures and repeats:
   - The command stops at the first topic that fails, and keeps the earlier ones.
   - After an interruption, the same command resumes.
-  - Repeating a finished restore changes nothing.
+  - Repeating a finished restore changes nothing. It fails if the epochs miss --after-epoch.
   - You need --replace-id to roll back to the same backup again, or if the restored topic has
     lost a partition.
 
@@ -138,6 +138,8 @@ struct Destination {
   uint64_t topic_id = 0;
   // The partitions whose records have not arrived.
   std::vector<uint32_t> waiting = {};
+  // The lowest epoch of its partitions, if an earlier restore has made the topic.
+  Epoch lowest_epoch = kEpochLimit;
 };
 
 // A topic of the backup whose files are intact.
@@ -204,6 +206,7 @@ Result<std::optional<Destination>> Recognise(const Topic& topic, const CheckedTo
   for (uint32_t index = 0; index < backup.partitions.size(); ++index) {
     const PartitionQuorum& quorum = quorums.value().partitions(static_cast<int>(index));
     if (auto error = EntryErrorOf(quorum)) return *error;
+    destination.lowest_epoch = std::min(destination.lowest_epoch, Epoch(quorum.leader_epoch()));
     if (quorum.restoring()) {
       destination.waiting.push_back(index);
     } else if (quorum.image().kind() != v1::IMAGE_KIND_RESTORED) {
@@ -288,9 +291,12 @@ Result<Destination> Prepare(const Restore& command, const CheckedTopic& checked,
                                 " deletes it."));
     }
     if (!earlier.ok()) return earlier.error();
-    if (earlier.value().has_value() && command.after_epoch > Epoch(0)) {
-      session.Warn(absl::StrCat(spec.name, " keeps the epochs of its earlier restore; ",
-                                "to apply another --after-epoch, use --replace-id=", id));
+    if (earlier.value().has_value() && command.after_epoch > Epoch(0) &&
+        earlier.value()->lowest_epoch <= command.after_epoch) {
+      return ClientError(google::rpc::FAILED_PRECONDITION,
+                         absl::StrCat(spec.name, " was restored before, with epochs that are not ",
+                                      "above --after-epoch; to restore it again and discard its ",
+                                      "newer records, use --replace-id=", id));
     }
     if (earlier.value().has_value()) return *earlier.value();
     if (command.replace) spec.replace_topic_id = id;

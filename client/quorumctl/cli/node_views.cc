@@ -128,11 +128,25 @@ bool MayHideTopics(const Session& session) {
   return !view.ok() || !SeesAllTopics(view.value());
 }
 
-void WarnOfHiddenTopics(const Session& session) {
-  const auto view = session.admin.DescribeCaller(session.Call());
-  if (!view.ok() || SeesAllTopics(view.value())) return;
-  session.Warn(absl::StrCat("this covers only the topics on which ", view.value().principal(),
-                            " has a role; the cluster may have others"));
+Result<std::vector<Topic>> ListEveryTopic(const Session& session) {
+  const auto list = [&] { return session.admin.ListTopics(/*internal=*/false, session.Call()); };
+  const auto caller = session.admin.DescribeCaller(session.Call());
+  if (caller.ok() && SeesAllTopics(caller.value())) return list();
+  // Two counts enclose the list, so that a topic that comes or goes does not look hidden.
+  const Result<ClusterDescription> before = session.admin.DescribeCluster(session.Call());
+  if (!before.ok()) return before.error();
+  Result<std::vector<Topic>> topics = list();
+  if (!topics.ok() || topics.value().size() >= before.value().topic_count()) return topics;
+  const Result<ClusterDescription> after = session.admin.DescribeCluster(session.Call());
+  if (!after.ok()) return after.error();
+  if (topics.value().size() >= after.value().topic_count()) return topics;
+  Error error = ClientError(
+      google::rpc::PERMISSION_DENIED,
+      absl::StrCat("the caller sees only ", topics.value().size(), " of the cluster's ",
+                   after.value().topic_count(), " topics; name the topics, or get a role on all"));
+  error.origin = Error::Origin::kServer;
+  if (caller.ok()) error.metadata["principal"] = caller.value().principal();
+  return error;
 }
 
 }  // namespace quorum::client::quorumctl

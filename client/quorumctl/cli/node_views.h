@@ -33,7 +33,8 @@ std::vector<v1::DescribeNodeResponse> ReportsOfNodes(const ClusterDescription& c
 // False only if the caller is known to see all topics.
 bool MayHideTopics(const Session& session);
 
-// Warns if the caller's ACL entries may hide topics from a list, for a command on all topics.
-void WarnOfHiddenTopics(const Session& session);
+// The topics without internal ones, for a command that must cover them all. It is a denial if the
+// caller's ACL entries hide some.
+Result<std::vector<Topic>> ListEveryTopic(const Session& session);
 
 }  // namespace quorum::client::quorumctl

@@ -329,9 +329,18 @@ class BackupTest : public QuorumctlTest {
     std::filesystem::remove_all(folder_);
     std::filesystem::create_directories(folder_);
     node_.describe_cluster.Always(Says("cluster_id: 'test'"));
-    node_.list_offsets.Always(Says(kOffsets));
+    ServeOffsets(kOffsets);
     node_.describe_topic.Always(
         Says("topic { name: 'orders' topic_id: 17 partition_count: 1 replica_count: 3 }"));
+  }
+
+  // A request that names partitions asks whether a further one exists.
+  void ServeOffsets(const std::string& offsets) {
+    node_.list_offsets.Always([offsets](auto* context, const auto& request, auto* answer) {
+      if (request.topics(0).partitions().empty()) return Says(offsets)(context, request, answer);
+      return FailWith({google::rpc::NOT_FOUND, "UNKNOWN_TOPIC_OR_PARTITION"})(context, request,
+                                                                              answer);
+    });
   }
 
   Output BackUp(const std::vector<std::string>& pages) {
@@ -363,7 +372,7 @@ class BackupTest : public QuorumctlTest {
   const std::string last_ = Batch(9, "k", "last") + "next_offset: 10";
 };
 
-TEST_F(BackupTest, WarnsUnlessTheNodeConfirmsThePartitionCount) {
+TEST_F(BackupTest, FailsUnlessTheNodeConfirmsThePartitionCount) {
   for (const bool confirmed : {true, false}) {
     std::filesystem::remove_all(folder_);
     node_.list_offsets.Then(Says(kOffsets));
@@ -371,8 +380,11 @@ TEST_F(BackupTest, WarnsUnlessTheNodeConfirmsThePartitionCount) {
         FailWith(confirmed ? FakeError{google::rpc::NOT_FOUND, "UNKNOWN_TOPIC_OR_PARTITION"}
                            : FakeError{google::rpc::UNAVAILABLE, "LEADER_NOT_AVAILABLE"}));
     const Output output = BackUp({first_, last_});
-    EXPECT_EQ(output.code, ExitCode::kDone);
+    const ExitCode code = confirmed ? ExitCode::kDone : ExitCode::kFailed;
+    EXPECT_EQ(output.code, code);
     EXPECT_EQ(output.err.find("cannot confirm") == std::string::npos, confirmed) << output.err;
+    EXPECT_EQ(Run({"verify", folder_}).code, ExitCode::kDone);
+    EXPECT_EQ(Run({"verify", folder_, "--complete"}).code, code);
   }
 }
 
@@ -488,8 +500,8 @@ TEST_F(BackupTest, Replicas_AreThoseOfTheLargestAssignment) {
 }
 
 TEST_F(BackupTest, Restore_UploadsSeveralPartitionsAtATime) {
-  node_.list_offsets.Always(Says(absl::StrReplaceAll(
-      kOffsets, {{"} }", "} partitions { partition: 1 latest_offset: 10 leader_epoch: 3 } }"}})));
+  ServeOffsets(absl::StrReplaceAll(
+      kOffsets, {{"} }", "} partitions { partition: 1 latest_offset: 10 leader_epoch: 3 } }"}}));
   node_.describe_topic.Always(Says("topic { topic_id: 17 partition_count: 2 }"));
   ASSERT_EQ(BackUp({last_, last_}).code, ExitCode::kDone);
   node_.create_topic.Then(Says("topic { topic_id: 19 origins {} origins {} }"));

@@ -191,9 +191,9 @@ class HiddenTopicsTest(OperatorCase):
     def make_cluster(cls, folder: Path) -> SecureCluster:
         return SecureCluster(QUORUMD, str(folder), 1)
 
-    def test_a_series_keeps_the_newest_backup_of_each_hidden_topic(self) -> None:
-        def back_up(keep: int, options: str = "") -> str:
-            return self.ctl(f"backup --all --into=nightly --keep={keep} {options}").stderr
+    def test_a_series_neither_grows_nor_shrinks_while_a_topic_is_hidden(self) -> None:
+        def back_up(code: int) -> str:
+            return self.ctl(f"backup --all --into=nightly --keep=1 {job}", code).stderr
 
         def series() -> list[str]:
             return sorted(os.listdir(self.folder / "nightly"))
@@ -203,17 +203,17 @@ class HiddenTopicsTest(OperatorCase):
         for topic in ("shop", "bank"):
             self.ctl(f"topic create {topic}")
             self.ctl(f"access grant cn:job read {topic}")
-        back_up(9)
-        back_up(9, job)
-        self.ctl("access revoke cn:job read bank")
-        last_of_bank = series()[-1]
-        for _ in range(2):
-            self.assertIn("bank", back_up(1, job))
-            self.assertEqual(series()[:-1], [last_of_bank])
-        # A principal that sees all topics knows that a missing one was deleted.
+        back_up(0)
+        last_of_bank = series()
+        for topic, seen in (("bank", 1), ("shop", 0)):
+            self.ctl(f"access revoke cn:job read {topic}")
+            self.assertIn(f"only {seen} of the cluster's 2 topics", back_up(7))
+            self.assertEqual(series(), last_of_bank)
+        self.ctl("access grant cn:job read shop")
         self.ctl("topic delete bank")
-        back_up(1)
+        back_up(0)
         self.assertEqual(len(series()), 1)
+        self.assertNotEqual(series(), last_of_bank)
 
 
 if __name__ == "__main__":

@@ -46,7 +46,9 @@ class ChangingClusterTest(BackupCase):
         self.assertGreater(self.epoch("t"), second)
         self.ctl(f"restore t --from=saved --as=elsewhere --after-epoch={10**15}")
         self.assertGreater(self.epoch("elsewhere"), 10**15)
-        self.assertIn("keeps the epochs", self.outputs("restore --from=saved --after-epoch=5")[1])
+        self.assertIn("kept", self.ctl("restore --from=saved --after-epoch=5"))
+        missed = self.ctl(f"restore --from=saved --after-epoch={10**15}", code=1)
+        self.assertIn("--replace-id", missed)
 
     def test_all_saves_the_readable_topics_and_prunes_nothing(self) -> None:
         self.ctl("topic create orders --replicas=3")
@@ -103,7 +105,7 @@ class ChangingClusterTest(BackupCase):
         self.cluster.kill(3)
         self.assertIn("--stale-ok", self.ctl("backup t --to=saved --timeout=4s", code=4))
         self.assertIn("--stale-ok", self.ctl("read t:0 --timeout=4s", code=4))
-        self.ctl("tail t:0 --until-end --timeout=4s", code=4)
+        self.assertIn("--stale-ok", self.ctl("tail t:0 --until-end --timeout=4s", code=4))
         for verb in ("read t:0", "tail t:0 --until-end"):
             self.assertEqual(len(self.ctl(f"{verb} --stale-ok").splitlines()), 20)
         self.assertIn("may be old", self.outputs("backup --all --to=saved --stale-ok")[1])

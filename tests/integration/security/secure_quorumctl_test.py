@@ -172,13 +172,16 @@ class RightsTest(QuorumctlCase):
         self.ctl("access apply saved --prune")
         self.assertEqual(self.json("access list"), saved)
 
-    def test_a_backup_of_all_topics_says_that_some_may_be_hidden(self) -> None:
+    def test_a_backup_of_all_topics_is_denied_if_some_are_hidden(self) -> None:
         """Case 11."""
         self.ctl("certs client saver --dir=own")
         self.ctl("access grant cn:saver read orders")
-        self.refuses("backup --all --to=some --tls-dir=own/saver", 0, "only the topics on which")
-        self.assertEqual(self.ctl("backup --all --to=all").stderr, "")
+        backup = "backup --all --to=all --tls-dir=own/saver"
+        self.refuses(backup, 7, "do:  quorumctl access grant cn:saver read '*'")
+        self.ctl("backup orders --to=some --tls-dir=own/saver")
         self.ctl("restore orders --from=some --as=restored")
+        self.ctl("access grant cn:saver read *")
+        self.assertEqual(self.ctl(backup).stderr, "")
 
     def test_the_server_name_is_a_dns_name_or_a_uri(self) -> None:
         """Case 6."""
