@@ -58,6 +58,7 @@ std::string OptionAdvice(const Error& error, const std::string& look, const std:
   }
   // The last attempt may be too short for the answer that there is no leader.
   const bool may_lack_leader = reason == v1::ERROR_REASON_LEADER_NOT_AVAILABLE ||
+                               reason == v1::ERROR_REASON_NOT_LEADER ||
                                error.code == google::rpc::DEADLINE_EXCEEDED;
   if (may_lack_leader && (verb == "tail" || verb == "read")) {
     return "raise --timeout, or accept missing records with --stale-ok; see which node is down: " +

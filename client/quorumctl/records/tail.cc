@@ -410,9 +410,18 @@ class TailRun {
 
   ExitCode EndOfSilence() const {
     const std::string name = command_.target.ToString();
-    session_.Explain(absl::StrCat("tail ", name, ": ended by --timeout"),
-                     "no record arrived in that time",
-                     "see where the log ends: " + Suggest("offsets", {name}));
+    const std::string what = absl::StrCat("tail ", name, ": ended by --timeout");
+    const auto lacks_end = [](const auto& part) { return !part.second.old_end.has_value(); };
+    if (command_.until_end && !command_.stale_ok && !offsets_listed_ &&
+        std::any_of(parts_.begin(), parts_.end(), lacks_end)) {
+      session_.Explain(what, "no leader has named the end of the log in that time",
+                       "raise --timeout, or accept missing records with --stale-ok; see which "
+                       "node is down: " +
+                           Suggest("status", {command_.target.topic}));
+    } else {
+      session_.Explain(what, "no record arrived in that time",
+                       "see where the log ends: " + Suggest("offsets", {name}));
+    }
     return ExitCode::kUnreachable;
   }
 
