@@ -46,6 +46,43 @@ class CommandCase(KeyCase):
         return [process.stdout.readline().rstrip("\n") for _ in range(count)]
 
 
+class SeveralKeysTest(CommandCase):
+    node_count = 1
+
+    def test_values_come_in_the_order_of_the_keys(self):
+        keys = [f"k{number}" for number in reversed(range(600))]
+        for topic, options in (("hashed", "--keys"), ("plain", "--config=cleanup.policy=compact")):
+            self.ctl(f"topic create {topic} --partitions=3 {options}")
+            self.ctl(f"append {topic} -K= --batch=200", stdin="".join(f"{k}=v{k}\n" for k in keys))
+            self.assertEqual(self.out(f"get {topic} {' '.join(keys)} k7").splitlines(),
+                             [f"{key}\tv{key}" for key in (*keys, "k7")])
+            (one,), (first, _) = self.rows(f"get {topic} k7"), self.rows(f"get {topic} k7 k8")
+            for member in ("partition", "keyText", "valueText", "version", "offset"):
+                self.assertEqual(first[member], one[member])
+
+    def test_empty_absent_and_odd_values_differ(self):
+        self.ctl("topic create odd --keys --config=history.ms=1d")
+        self.raw("put", "odd", "empty", "")
+        self.raw("put", "odd", "a\tb", given=b"1\n2\t\\\xff")
+        for options in ((), ("--stale-ok",), ("--at=now",)):
+            words = ("get", "odd", "absent", "empty", "a\tb", *options)
+            self.assertEqual(self.raw(*words, code=3),
+                             b"empty\t\n" + rb"a\tb" + b"\t" + rb"1\n2\t\\\xff" + b"\n")
+            rows = map(json.loads, self.raw(*words, "-ojson", code=3).splitlines())
+            self.assertEqual([row.get("value") for row in rows], [None, "", "MQoyCVz/"])
+        self.refuses("get odd empty gone missing", 3, "2 keys have no value")
+        self.refuses("get odd empty gone", 3, "the key gone has no value")
+
+    def test_a_failure_prints_no_value(self):
+        self.ctl("topic create strict --keys")
+        self.ctl("topic create log")
+        self.ctl("put strict a 1")
+        for words, code in (("strict a a -o raw", 2), ("strict a a --value-file=-", 2),
+                            ("strict a a --prefix", 2), ("strict:1 a a", 3), ("nowhere a a", 3),
+                            ("log a a", 1)):
+            self.assertEqual(self.out(f"get {words}", code), "", words)
+
+
 class KeyCommandsTest(CommandCase):
     node_count = 1
 
