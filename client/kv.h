@@ -8,6 +8,8 @@
 // Keys and values are bytes. Each call fails over to other nodes until its timeout, and a write
 // commits at most once. After an error that is not IsRefused, the write's outcome is unknown.
 //
+// The client gathers the concurrent calls of its threads into batches, so share one client.
+//
 // Thread: any, except the client's. Ownership: the client must outlive all calls. A copy is cheap.
 
 #pragma once

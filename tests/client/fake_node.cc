@@ -245,6 +245,10 @@ class FakeNode::Keys : public v1::KeyService::Service {
                      grpc::ServerWriter<v1::WatchResponse>* response) override {
     return node_.watch.Run(context, *request, response);
   }
+  grpc::Status Batch(grpc::ServerContext* context, const v1::BatchRequest* request,
+                     BatchWriter writer) override {
+    return node_.batch.Run(context, *request, writer);
+  }
 
  private:
   FakeNode& node_;
@@ -291,6 +295,12 @@ FakeNode::FakeNode()
         answer->set_producer_epoch(0);
         return grpc::Status::OK;
       });
+  batch.Always([this](auto* context, const v1::BatchRequest& request, BatchWriter writer) {
+    for (int index = 0; index < request.operations_size(); ++index) {
+      writer->Write(RunOperation(context, request, index));
+    }
+    return grpc::Status::OK;
+  });
   int port = 0;
   grpc::ServerBuilder builder;
   builder.AddChannelArgument(GRPC_ARG_ALLOW_REUSEPORT, 0);
@@ -315,6 +325,31 @@ void FakeNode::Kill() {
   server_->Shutdown(gpr_time_0(GPR_TIMESPAN));
   server_->Wait();
   server_.reset();
+}
+
+v1::BatchResponse FakeNode::RunOperation(grpc::ServerContext* context,
+                                         const v1::BatchRequest& request, int index) {
+  const v1::BatchRequest::Operation& operation = request.operations(index);
+  v1::BatchResponse response;
+  v1::BatchResponse::Result& result = *response.add_results();
+  result.set_index(static_cast<uint32_t>(index));
+  grpc::Status status;
+  if (operation.has_get()) {
+    status = get_key.Run(context, operation.get(), result.mutable_get());
+  } else if (operation.has_txn()) {
+    status = txn.Run(context, operation.txn(), result.mutable_txn());
+  } else {
+    v1::CommitRequest asked;
+    v1::CommitResponse answer;
+    CHECK(asked.ParseFromString(operation.commit().SerializeAsString()));
+    status = commit.Run(context, asked, &answer);
+    CHECK(result.mutable_commit()->ParseFromString(answer.SerializeAsString()));
+  }
+  if (status.ok()) return response;
+  CHECK(result.mutable_error()->ParseFromString(status.error_details()));
+  result.mutable_error()->set_code(status.error_code());
+  result.mutable_error()->set_message(status.error_message());
+  return response;
 }
 
 google::rpc::Status ToRpcStatus(const FakeError& error) {

@@ -92,6 +92,7 @@ class Script {
 };
 
 using TailWriter = grpc::ServerWriter<v1::TailResponse>*;
+using BatchWriter = grpc::ServerWriter<v1::BatchResponse>*;
 using LeadStream = grpc::ServerReaderWriter<v1::LeadResponse, v1::LeadRequest>*;
 using TailManyStream = grpc::ServerReaderWriter<v1::TailManyResponse, v1::TailManyRequest>*;
 
@@ -105,6 +106,10 @@ class FakeNode {
 
   // Ends the server: its connections break, and it refuses new ones.
   void Kill();
+
+  // Runs one operation of a batch by its script, and returns a message with its result.
+  v1::BatchResponse RunOperation(grpc::ServerContext* context, const v1::BatchRequest& request,
+                                 int index);
 
   grpc::HealthCheckServiceInterface* health() { return server_->GetHealthCheckService(); }
 
@@ -150,6 +155,8 @@ class FakeNode {
   Script<v1::TxnRequest, v1::TxnResponse*> txn;
   Script<v1::WatchRequest, grpc::ServerWriter<v1::WatchResponse>*> watch;
   Script<v1::CommitRequest, v1::CommitResponse*> commit;
+  // Without a handler of the test, it passes the operations to `get_key`, `txn` and `commit`.
+  Script<v1::BatchRequest, BatchWriter> batch;
   Script<v1::AwaitTurnRequest, v1::AwaitTurnResponse*> await_turn;
 
  private:

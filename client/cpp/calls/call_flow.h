@@ -64,6 +64,8 @@ struct CallSettings {
   // Once this is true, the call does not start, and ClientCore::CancelAbandoned ends it. May be
   // null.
   std::shared_ptr<const std::atomic<bool>> abandoned = nullptr;
+  // The attempts of a GatheredCall may share a batch.
+  bool gathers = false;
 };
 
 class CallFlow : public std::enable_shared_from_this<CallFlow> {

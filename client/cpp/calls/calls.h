@@ -77,21 +77,20 @@ typename UnaryCall<Request, Response>::Steps StepsOf(
 }
 
 // Starts the call, and passes its result to `steps.done`. The client must still exist.
-template <typename Request, typename Response>
+template <typename Request, typename Response, typename Flow = UnaryCall<Request, Response>>
 void StartCall(const std::shared_ptr<ClientCore>& core, CallSettings settings, Request request,
                typename UnaryCall<Request, Response>::Steps steps) {
   const bool posted =
       core->loop.Post([&core = *core, settings = std::move(settings), request = std::move(request),
                        steps = std::move(steps)]() mutable {
-        std::make_shared<UnaryCall<Request, Response>>(core, std::move(settings),
-                                                       std::move(request), std::move(steps))
+        std::make_shared<Flow>(core, std::move(settings), std::move(request), std::move(steps))
             ->Start();
       });
   CHECK(posted) << "a call on a client that was destroyed";
 }
 
 // Makes the call and waits for its result. Must not run on the event loop's thread.
-template <typename Request, typename Response>
+template <typename Request, typename Response, typename Flow = UnaryCall<Request, Response>>
 Result<Response> Call(const std::shared_ptr<ClientCore>& core, CallSettings settings,
                       Request request, typename UnaryCall<Request, Response>::Steps steps) {
   CHECK(!core->loop.OnLoopThread()) << "a callback may not block";
@@ -101,7 +100,8 @@ Result<Response> Call(const std::shared_ptr<ClientCore>& core, CallSettings sett
     if (answer.ok()) Learn(answer.value(), &cache);
     waiter.Give(std::move(answer));
   };
-  StartCall<Request, Response>(core, std::move(settings), std::move(request), std::move(steps));
+  StartCall<Request, Response, Flow>(core, std::move(settings), std::move(request),
+                                     std::move(steps));
   return waiter.Take();
 }
 

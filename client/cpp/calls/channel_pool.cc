@@ -153,7 +153,7 @@ void ChannelPool::UseChannel(Node* node, std::shared_ptr<grpc::Channel> channel)
     names_.LookUp(node->address);
   }
   node->stubs = {channel, v1::LogService::NewStub(channel), v1::AdminService::NewStub(channel),
-                 v1::LeadService::NewStub(channel)};
+                 v1::LeadService::NewStub(channel), v1::KeyService::NewStub(channel)};
   node->was_ready = node->checked = false;
   node->made_at = node->dialed_at = loop_.Now();
 }

@@ -53,6 +53,7 @@
 #include "client/credentials.h"
 #include "client/error.h"
 #include "quorum/v1/admin.grpc.pb.h"
+#include "quorum/v1/key.grpc.pb.h"
 #include "quorum/v1/lead.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
 
@@ -64,6 +65,7 @@ struct NodeStubs {
   std::unique_ptr<v1::LogService::Stub> log;
   std::unique_ptr<v1::AdminService::Stub> admin;
   std::unique_ptr<v1::LeadService::Stub> lead;
+  std::unique_ptr<v1::KeyService::Stub> keys;
 };
 
 class ChannelPool {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -17,6 +18,7 @@
 #include "client/cpp/calls/channel_pool.h"
 #include "client/cpp/calls/commit_slots.h"
 #include "client/cpp/calls/event_loop.h"
+#include "client/cpp/calls/key_gatherer.h"
 #include "client/cpp/calls/key_leaders.h"
 #include "client/cpp/calls/lock_lines.h"
 #include "client/cpp/calls/metadata_cache.h"
@@ -64,6 +66,8 @@ struct ClientCore {
   EventLoop loop;
   ChannelPool pool;
   KeyLeaders key_leaders{*this};
+  // Bounded by the nodes of `pool`.
+  std::map<const NodeStubs*, KeyGatherer> key_gatherers;
   // Any thread may use these two.
   CommitSlots commit_slots;
   LockLines lock_lines;

@@ -102,6 +102,7 @@ QuorumClient::~QuorumClient() {
     for (const auto& closable : std::exchange(core->closables, {})) closable->Close();
     const auto flows = core->flows;
     for (const std::shared_ptr<CallFlow>& flow : flows) flow->Cancel();
+    for (auto& [node, gatherer] : core->key_gatherers) gatherer.Close();
     if (flows.empty()) core->drained();
   });
   drained.Take();

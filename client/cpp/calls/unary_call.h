@@ -43,19 +43,15 @@ class UnaryCall : public CallFlow {
         steps_(std::move(steps)) {}
 
  protected:
-  void Send(NodeStubs& node) override {
+  const Request& request() const { return request_; }
+
+  // Sets the timeout in the request, and returns the time after which the attempt is lost.
+  Duration BeginAttempt() {
     Duration time_max = std::max(Left(), Duration(1));
     const CallKind kind = settings().kind;
     if (kind == CallKind::kRead || kind == CallKind::kIdempotent) {
       time_max = std::min(time_max, AttemptTime());
     }
-    // The reader lies in memory that its context's call owns, so it must be destroyed first.
-    reader_.reset();
-    context_ = std::make_unique<grpc::ClientContext>();
-    // The node's own limit begins when the request has arrived, and ends before the response
-    // leaves.
-    const Duration transfer_time = transfers() ? std::min(Left(), kTransferPatience) : Duration(0);
-    context_->set_deadline(TimeSpan(std::max(time_max, transfer_time)));
     if (steps_.set_timeout) {
       // The server gets a little less time than the deadline, so that its own answer still arrives.
       // That answer tells more than a time-out does. A hinted attempt is short, so it needs more.
@@ -63,6 +59,16 @@ class UnaryCall : public CallFlow {
           std::min<Duration>(time_max / (hinted() ? 2 : 10), std::chrono::seconds(1));
       steps_.set_timeout(&request_, time_max - answer_time);
     }
+    // The node's own limit begins when the request has arrived, and ends before the response
+    // leaves.
+    return std::max(time_max, transfers() ? std::min(Left(), kTransferPatience) : Duration(0));
+  }
+
+  void Send(NodeStubs& node) override {
+    // The reader lies in memory that its context's call owns, so it must be destroyed first.
+    reader_.reset();
+    context_ = std::make_unique<grpc::ClientContext>();
+    context_->set_deadline(TimeSpan(BeginAttempt()));
     if (answered_) earlier_response_ = std::move(response_);
     response_.Clear();
     reader_ = steps_.prepare(node, context_.get(), request_, core().loop.queue());
@@ -92,8 +98,8 @@ class UnaryCall : public CallFlow {
     }
   }
 
- private:
-  void OnFinished() {
+  // The gRPC call of an attempt has ended.
+  virtual void OnFinished() {
     answered_ = status_.ok();
     if (!answered_) {
       return AttemptFailed(
@@ -106,6 +112,7 @@ class UnaryCall : public CallFlow {
     Conclude(nullptr);
   }
 
+ private:
   Request request_;
   const Steps steps_;
   std::unique_ptr<grpc::ClientContext> context_;

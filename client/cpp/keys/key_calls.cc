@@ -11,6 +11,7 @@
 #include "client/cpp/calls/calls.h"
 #include "client/cpp/calls/commit_slots.h"
 #include "client/cpp/calls/deadline.h"
+#include "client/cpp/keys/gathered_call.h"
 #include "client/partitioner.h"
 #include "quorum/v1/commit.pb.h"
 
@@ -39,16 +40,18 @@ typename UnaryCall<Request, Response>::Steps StepsOfMethod(
   return steps;
 }
 
-template <typename Response, typename Request>
+template <typename Response, typename Request, typename Flow = GatheredCall<Request, Response>>
 Result<Response> CallKeyMethod(const std::shared_ptr<ClientCore>& core, const char* method,
                                CallSettings settings, Request request) {
-  return Call<Request, Response>(core, std::move(settings), std::move(request),
-                                 StepsOfMethod<Request, Response>(method, &SetTimeout<Request>));
+  return Call<Request, Response, Flow>(
+      core, std::move(settings), std::move(request),
+      StepsOfMethod<Request, Response>(method, &SetTimeout<Request>));
 }
 
 CallSettings SettingsOfGet(const v1::GetKeyRequest& request, const CallOptions& options) {
   CallSettings settings{CallKind::kRead, std::nullopt, options};
   settings.may_transfer = true;
+  settings.gathers = true;
   if (request.stale_ok()) return settings;
   settings.key = CalledKey{request.topic(), std::nullopt,
                            request.has_key() ? request.key() : request.binary_key()};
@@ -60,7 +63,7 @@ CallSettings SettingsOfGet(const v1::GetKeyRequest& request, const CallOptions& 
 std::optional<Error> GetTogether(ClientCore& core, std::span<v1::GetKeyRequest> requests,
                                  const CallOptions& options,
                                  std::span<v1::GetKeyResponse> responses) {
-  using GetCall = UnaryCall<v1::GetKeyRequest, v1::GetKeyResponse>;
+  using GetCall = GatheredCall<v1::GetKeyRequest, v1::GetKeyResponse>;
   CHECK(!core.loop.OnLoopThread()) << "a callback may not block";
   // These two belong to the loop's thread.
   size_t open = requests.size();
@@ -142,7 +145,8 @@ Result<v1::CommitResponse> CallCommit(const std::shared_ptr<ClientCore>& core,
     SetTimeout(attempt->mutable_txn(), timeout);
     attempt->set_retry(*retried);
   };
-  return Call<v1::CommitRequest, v1::CommitResponse>(
+  using CommitCall = GatheredCall<v1::CommitRequest, v1::CommitResponse>;
+  return Call<v1::CommitRequest, v1::CommitResponse, CommitCall>(
       core, std::move(settings), std::move(request),
       StepsOfMethod<v1::CommitRequest, v1::CommitResponse>("/quorum.v1.CommitService/Commit",
                                                            prepare_attempt));
@@ -202,6 +206,7 @@ struct KeyCalls::TimeLimit {
   const KeyCalls& calls;
   const CallOptions& options;
   Duration step_max;
+  bool gathers = false;
   MonoTime deadline = DeadlineAfter(calls.core_->clock.Now(), options.timeout);
 
   // For a call that gets the rest of the time.
@@ -209,6 +214,7 @@ struct KeyCalls::TimeLimit {
     CallSettings settings{
         kind, std::nullopt, {deadline - calls.core_->clock.Now(), options.on_retry}};
     settings.abandoned = calls.abandoned_;
+    settings.gathers = gathers;
     return settings;
   }
 };
@@ -243,7 +249,8 @@ std::optional<Error> KeyCalls::ReadPages(const char* method, Request request,
   settings.may_transfer = core_->options.direct && core_->options.bootstrap.size() == 1;
   settings.transfers = !settings.may_transfer;
   do {
-    const auto page = CallKeyMethod<Response>(core_, method, settings, Addressed(request));
+    const auto page = CallKeyMethod<Response, Request, UnaryCall<Request, Response>>(
+        core_, method, settings, Addressed(request));
     if (!page.ok()) return page.error();
     if (!take(page.value())) break;
     request.set_page_token(page.value().next_page_token());
@@ -264,7 +271,8 @@ std::optional<Error> KeyCalls::History(
 }
 
 Result<v1::TxnResponse> KeyCalls::Write(v1::TxnRequest request, Stamper stamper,
-                                        const CallOptions& options, Duration step_max) {
+                                        const CallOptions& options, Duration step_max,
+                                        bool gathers) {
   v1::TxnRequest txn = Addressed(std::move(request));
   const int writes = txn.puts_size() + txn.deletes_size();
   if (writes == 0) {
@@ -274,7 +282,7 @@ Result<v1::TxnResponse> KeyCalls::Write(v1::TxnRequest request, Stamper stamper,
   if (txn.ByteSizeLong() > kAppendBytesMax) {
     return NotSentError(google::rpc::INVALID_ARGUMENT, "a write of keys may have at most 2 MiB");
   }
-  const TimeLimit limit{*this, options, step_max};
+  const TimeLimit limit{*this, options, step_max, gathers};
   std::optional<Result<v1::TxnResponse>> result;
   if (stamper == Stamper::kClient) {
     result = Commit(txn, limit, CalledKey{topic_, partition_, FirstKeyOf(txn)});
@@ -400,7 +408,7 @@ Result<v1::TxnResponse> KeyCalls::SendOnce(v1::TxnRequest request, const TimeLim
   settings.transfers = request.ByteSizeLong() > kTransferBytesMin;
   // A node that has repeated the write may fail with a transient error that is no refusal.
   settings.repeats_only_refusals = true;
-  return CallKeyMethod<v1::TxnResponse>(core_, kTxnMethod, settings, std::move(request));
+  return CallKeyMethod<v1::TxnResponse>(core_, kTxnMethod, std::move(settings), std::move(request));
 }
 
 void KeyCalls::StartOnce(v1::TxnRequest request, const CallOptions& options,

@@ -65,9 +65,10 @@ class KeyCalls {
 
   // Commits at most once. A response has one entry for each put and delete. Keys must be in the
   // fields `binary_key`. `step_max` limits the wait for a producer id and the first stamped
-  // attempt, so that a lease does not run out meanwhile.
+  // attempt, so that a lease does not run out meanwhile. With `gathers`, the write may share a
+  // batch with the client's other calls, and its values must be in the fields for bytes too.
   Result<v1::TxnResponse> Write(v1::TxnRequest request, Stamper stamper, const CallOptions& options,
-                                Duration step_max = kNoStepMax);
+                                Duration step_max = kNoStepMax, bool gathers = false);
 
   // Cancels the calls of Write that are under way, and refuses later ones. Does not block.
   void Abandon();

@@ -119,7 +119,8 @@ Result<std::vector<KeyEntry>> KV::Txn(KeyTxn txn) const {
       step_max = std::min(step_max, KeyCalls::StepMaxOfLease(*put.ttl));
     }
   }
-  const Result<v1::TxnResponse> result = calls_->Write(EncodeTxn(txn), stamper, call, step_max);
+  const Result<v1::TxnResponse> result =
+      calls_->Write(EncodeTxn(txn), stamper, call, step_max, /*gathers=*/true);
   return DecodeTxnResult(result, std::move(txn));
 }
 
