@@ -185,7 +185,10 @@ final class Call<Q, R> {
       Listener<R> target = listener;
       if (target != null) {
         // gRPC would turn an exception into a failed stream, which is retried.
-        connection.cluster.loop.guard(() -> target.onMessage(message));
+        connection.cluster.loop.guard(
+            Answers.isSound(message)
+                ? () -> target.onMessage(message)
+                : () -> abort(Answers.MALFORMED));
       }
     }
 
