@@ -209,6 +209,7 @@ class ConsumerExampleTest(Case):
         cluster = self.start_cluster()
         cluster.ctl("topic create in")
         # A compacted topic refuses a record without a key.
+        # All effects of the pipeline are fenced, so it can take a short grace.
         cluster.ctl("topic create out --config=cleanup.policy=compact --config=lead.timeout.ms=2m "
                     "--config=lead.grace.ms=300")
 
@@ -227,6 +228,20 @@ class ConsumerExampleTest(Case):
         cluster.ctl("append in:0 --key=k d")
         self.wait(second, "it retries", lambda: "out:0 in 800 ms" in second.errors())
         self.assertEqual(results(), ["A", "B", "C"])
+
+    def test_pipeline_fails_if_its_input_has_more_partitions(self):
+        java = self.compile("client/examples/java/consumer/Pipeline.java")
+        cluster = self.start_cluster()
+        cluster.ctl("topic create in")
+        cluster.ctl("topic create out --config=cleanup.policy=compact")
+        cluster.ctl("append in:0 --key=k a")
+        running = self.start(*java, cluster.addresses[1], "in", "out")
+        self.wait(running, "it copies", lambda: "A" in cluster.ctl("tail out:0 --until-end -o raw"))
+        cluster.ctl("topic alter in --partitions=2 --force")
+        for pipeline in running, self.start(*java, cluster.addresses[1], "in", "out"):
+            pipeline.wait()
+            self.assertEqual(pipeline.process.returncode, 1)
+            self.assertIn("in has 2 partitions, but out has 1", pipeline.errors())
 
 
 class ConsumerTest(Case):
