@@ -215,7 +215,7 @@ class ConsumeTest extends DevNodeFixture {
     client.createTopic(topic + "small", 1, COMPACT);
     client.createTopic(
         topic + "hashed", 2, Map.of("cleanup.policy", "compact", "key.partitioner", "murmur2"));
-    assertRefused(topic, group(), "--config=lead.grace.ms=300 -- " + group());
+    assertRefused(topic, group(), "--config=segment.bytes=1MiB -- " + group());
     assertRefused(topic, topic, "the input itself");
     assertRefused(topic, topic + "plain", "needs cleanup.policy=compact");
     assertRefused(topic, topic + "small", "--partitions=2");

@@ -24,8 +24,7 @@ final class Advice {
     String words =
         "topic create --partitions="
             + partitions
-            + " --config=cleanup.policy=compact --config=segment.bytes=1MiB"
-            + " --config=lead.grace.ms=300";
+            + " --config=cleanup.policy=compact --config=segment.bytes=1MiB";
     return isValid(group) ? command("; to create it, ", words, group) : "";
   }
 
