@@ -74,10 +74,28 @@ public interface Producer extends AutoCloseable {
   Committed compareAndDelete(KeyState state, NewRecord... also);
 
   /**
+   * Returns a cheap view of this producer, whose {@link #flush} and {@link #close} wait for and
+   * report only the sends through that view. Closing it leaves the producer open. Handlers that
+   * share a producer take a new scope for each batch:
+   *
+   * <pre>{@code
+   * try (Producer results = shared.scope()) {
+   *   results.partitionFor(key).send(records);
+   * }
+   * }</pre>
+   *
+   * <p>A failed send of a scope fails all later flushes of that scope. It fails those of the
+   * producer only until the scope has reported it. Scopes do not nest: that of a scope is another
+   * scope of the producer.
+   */
+  Producer scope();
+
+  /**
    * Waits for the outcomes of all earlier appends.
    *
-   * @throws QuorumException if a {@link Writer#send} has failed since the last flush; an unknown
-   *     outcome takes precedence over a refusal
+   * @throws QuorumException if any {@link Writer#send} has ever failed, even if an earlier flush
+   *     has reported that. An unknown outcome takes precedence over a refusal. A program that goes
+   *     on after a failure uses a {@link #scope}.
    */
   void flush();
 

@@ -20,7 +20,8 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A connection to a cluster. One client serves a whole process. Its threads are daemons.
+ * A connection to a cluster. One client serves a whole process. Its threads are daemons, but a
+ * shutdown hook waits for its open sends; see {@link Writer#send}.
  *
  * <pre>{@code
  * try (var client = QuorumClient.builder("a:7101,b:7101").connect();

@@ -31,11 +31,15 @@ public interface Writer {
    * the future does not cancel the append.
    *
    * <p>A failed send ends a {@link Shard}, and no later append commits behind it. So use {@link
-   * #append} there for records that may be refused. A {@link Producer} goes on, and its next flush
-   * throws the failure; see {@link ProducerOptions.Builder#stopAtFailure}.
+   * #append} there for records that may be refused. A {@link Producer} goes on, and each later
+   * flush throws the failure; see {@link ProducerOptions.Builder#stopAtFailure}.
    *
    * <p>The library logs a failure unless the program reads the future, adds a callback or flushes
    * within a second.
+   *
+   * <p>The JVM's exit waits for open sends, for at most the client's timeout, and prints a failure
+   * on standard error. Once the exit has begun, as in a shutdown hook, this method waits for the
+   * outcome, unless the client is closing. So pass many records in one call there.
    *
    * <p>One thread per client completes these futures and runs their callbacks. A callback may
    * append, but must not wait for the future of another {@code send}.

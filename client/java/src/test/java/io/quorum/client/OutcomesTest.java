@@ -146,7 +146,7 @@ class OutcomesTest {
     node.next().refuse("TOPIC_REPLACED");
     assertThrows(UnknownOutcomeException.class, producer::flush);
     assertTrue(blocker.isDone() && queued.stream().allMatch(Future::isDone));
-    producer.flush();
+    assertThrows(UnknownOutcomeException.class, producer::flush);
   }
 
   @Test

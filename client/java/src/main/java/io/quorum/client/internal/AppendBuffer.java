@@ -3,20 +3,24 @@ package io.quorum.client.internal;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import io.grpc.Status;
-import io.quorum.client.QuorumException;
-import io.quorum.client.RefusedException;
-import io.quorum.client.UnknownOutcomeException;
 import java.lang.System.Logger.Level;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
+import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.SequencedSet;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
-/** Bounds the appends of a producer or shard that have no outcome. Any thread may call this. */
+/**
+ * Bounds the appends of a producer or shard that have no outcome, and keeps the failures of sends.
+ * No flush clears a failure, because it may be that of another thread, which would then succeed.
+ * Any thread may call this class.
+ */
 final class AppendBuffer {
   private static final long UNHEARD_MS = 1000;
   // A sender that waits for room is woken once this part of the buffer is free, and not for each
@@ -26,6 +30,9 @@ final class AppendBuffer {
 
   /** A write without an outcome. The buffer's lock guards its links. */
   static class Entry {
+    /** Set before the admission, for a write through a scope. */
+    @Nullable Scope scope;
+
     private final long memory;
     // 0 until the entry is admitted.
     private long number;
@@ -37,9 +44,52 @@ final class AppendBuffer {
     }
   }
 
-  private record FailedSend(
-      SendFuture future, TopicPartition place, QuorumException error, long at) {}
+  /** A part of the buffer's appends, with a flush of its own. The buffer's lock guards it. */
+  final class Scope {
+    private final SequencedSet<Entry> open = new LinkedHashSet<>();
+    private final Condition advanced = lock.newCondition();
+    private @Nullable Failure failure;
+    private boolean closed;
 
+    /** Waits until the scope's earlier appends are released, and throws the failure of a send. */
+    void flush() {
+      lock.lock();
+      try {
+        awaitEarlier();
+        if (failedScopes.remove(this)) {
+          unheard.removeIf(send -> equals(send.scope));
+        }
+        throwIfAny(failure);
+      } finally {
+        lock.unlock();
+      }
+    }
+
+    void close() {
+      lock.lock();
+      try {
+        closed = true;
+      } finally {
+        lock.unlock();
+      }
+    }
+
+    private void awaitEarlier() {
+      try {
+        long last = admitted;
+        while (!open.isEmpty() && open.getFirst().number <= last) {
+          advanced.await();
+        }
+      } catch (InterruptedException e) {
+        onInterrupt(open.stream().anyMatch(entry -> entry instanceof Append one && !one.awaited));
+      }
+    }
+  }
+
+  private record FailedSend(
+      SendFuture future, @Nullable Scope scope, TopicPartition place, Failure failure, long at) {}
+
+  final String topic;
   private final long capacity;
   private final ReentrantLock lock = new ReentrantLock();
   private final Condition room = lock.newCondition();
@@ -52,13 +102,17 @@ final class AppendBuffer {
   private long used;
   // The lowest number for whose release, with all before it, a flush waits.
   private long flushAt = Long.MAX_VALUE;
-  private @Nullable QuorumException unreported;
+  // Of the sends without a scope.
+  private @Nullable Failure failure;
+  // The scopes with a failure that no flush of their own has reported.
+  private final Set<Scope> failedScopes = new LinkedHashSet<>();
   // The failed sends that the program may still pick up, oldest first.
   private final Deque<FailedSend> unheard = new ArrayDeque<>();
   private boolean logIsDue;
   private @Nullable Failure closed;
 
-  AppendBuffer(long capacity) {
+  AppendBuffer(String topic, long capacity) {
+    this.topic = topic;
     this.capacity = capacity;
     ring.number = Long.MAX_VALUE;
   }
@@ -67,7 +121,9 @@ final class AppendBuffer {
   void admit(Append append, boolean mayWait) {
     lock.lock();
     try {
-      if (mayWait && !(waiting.isEmpty() && fits(append))) {
+      if (append.scope != null && append.scope.closed) {
+        throw Failure.closed("scope").toRefusal();
+      } else if (mayWait && !(waiting.isEmpty() && fits(append))) {
         awaitRoom(append);
       } else {
         link(append);
@@ -97,6 +153,9 @@ final class AppendBuffer {
     entry.newer = ring;
     ring.older.newer = entry;
     ring.older = entry;
+    if (entry.scope != null) {
+      entry.scope.open.add(entry);
+    }
   }
 
   void release(Entry entry) {
@@ -108,6 +167,10 @@ final class AppendBuffer {
       entry.older = entry;
       entry.newer = entry;
       used -= entry.memory;
+      if (entry.scope != null) {
+        entry.scope.open.remove(entry);
+        entry.scope.advanced.signalAll();
+      }
       Append next = waiting.peek();
       if (next != null && fits(next) && used <= capacity - capacity / WAKE_FRACTION) {
         room.signalAll();
@@ -121,24 +184,34 @@ final class AppendBuffer {
     }
   }
 
-  /** Keeps the failure of a send for the next flush. */
-  void report(QuorumException error) {
+  /**
+   * Keeps the failure of a send for all later flushes. Also logs it unless the program reads the
+   * future, because a program that never flushes would otherwise lose records silently.
+   */
+  void report(SendFuture future, @Nullable Scope scope, TopicPartition place, Failure cause) {
     lock.lock();
     try {
-      unreported = graver(unreported, error);
+      if (scope == null) {
+        failure = graver(failure, cause);
+      } else {
+        scope.failure = graver(scope.failure, cause);
+        failedScopes.add(scope);
+      }
+      if (future.getNumberOfDependents() == 0) {
+        unheard.add(new FailedSend(future, scope, place, cause, Time.now()));
+        planLog();
+      }
     } finally {
       lock.unlock();
     }
   }
 
-  /**
-   * Otherwise a program that ignores its futures, and never flushes, would lose records silently.
-   */
-  void logUnlessRead(SendFuture future, TopicPartition place, QuorumException error) {
+  /** Returns the failure of a send that is neither read nor logged yet, if there is one. */
+  @Nullable Failure unheardFailure() {
     lock.lock();
     try {
-      unheard.add(new FailedSend(future, place, error, Time.now()));
-      planLog();
+      var unread = unheard.stream().filter(send -> !send.future.wasRead());
+      return unread.map(FailedSend::failure).findFirst().orElse(null);
     } finally {
       lock.unlock();
     }
@@ -174,14 +247,24 @@ final class AppendBuffer {
       Log.write(
           Level.ERROR,
           "a send has failed, and nobody awaits it (%d in all); the first was to %s: %s"
-              .formatted(lost.size(), first.place, first.error.getMessage()));
+              .formatted(lost.size(), first.place, first.failure.toException().getMessage()));
     }
   }
 
   /** A refusal must not hide that another append may be in the log. */
-  static QuorumException graver(@Nullable QuorumException first, QuorumException second) {
-    boolean hides = first instanceof RefusedException && second instanceof UnknownOutcomeException;
-    return first == null || hides ? second : first;
+  private static @Nullable Failure graver(@Nullable Failure first, @Nullable Failure second) {
+    return first == null || (!isUnknown(first) && isUnknown(second)) ? second : first;
+  }
+
+  private static boolean isUnknown(@Nullable Failure cause) {
+    return cause != null && cause.effect() == Failure.Effect.UNKNOWN;
+  }
+
+  /** Each call makes a new exception, because try-with-resources fails if it gets one twice. */
+  private static void throwIfAny(@Nullable Failure cause) {
+    if (cause != null) {
+      throw cause.toException();
+    }
   }
 
   /** Waits until all earlier appends are released, and throws the failure of a send. */
@@ -189,15 +272,19 @@ final class AppendBuffer {
     lock.lock();
     try {
       awaitEarlier();
-      QuorumException error = unreported;
-      unreported = null;
       unheard.clear();
-      if (error != null) {
-        throw error;
-      }
+      throwIfAny(failureToReport());
     } finally {
       lock.unlock();
     }
+  }
+
+  private @Nullable Failure failureToReport() {
+    Failure gravest = failure;
+    for (Scope scope : failedScopes) {
+      gravest = graver(gravest, scope.failure);
+    }
+    return gravest;
   }
 
   /** Returns the appends that are not released yet, oldest first. */
@@ -218,7 +305,7 @@ final class AppendBuffer {
 
   /**
    * Waits until all earlier appends are decided. It waits for no callback, so a callback may call
-   * it, and it leaves the failures of sends to the next flush.
+   * it, and it leaves the failures of sends to a flush.
    */
   void awaitOutcomes() {
     try {
@@ -234,25 +321,19 @@ final class AppendBuffer {
   /** Like {@link #flush}, for a callback. Only its own thread could release the sends. */
   void flushInCallback() {
     List<Append> open;
-    QuorumException error;
+    Failure gravest;
     lock.lock();
     try {
       open = open();
-      error = unreported;
-      unreported = null;
+      gravest = failureToReport();
     } finally {
       lock.unlock();
     }
     for (Append append : open) {
-      try {
-        var _ = append.outcome.await(() -> {});
-      } catch (QuorumException e) {
-        error = append.awaited ? error : graver(error, e);
-      }
+      append.outcome.awaitDecision(() -> {});
+      gravest = append.awaited ? gravest : graver(gravest, append.outcome.failure());
     }
-    if (error != null) {
-      throw error;
-    }
+    throwIfAny(gravest);
   }
 
   /** Like {@link #flush}, but logs the failures that the program has not picked up. */
@@ -274,11 +355,15 @@ final class AppendBuffer {
         flushed.await();
       }
     } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      // The caller of a blocking append learns its outcome itself.
-      if (open().stream().anyMatch(append -> !append.awaited)) {
-        throw Failure.interrupted().with(Failure.Effect.UNKNOWN).toException();
-      }
+      onInterrupt(open().stream().anyMatch(append -> !append.awaited));
+    }
+  }
+
+  /** Only sends count, because the caller of a blocking append learns its outcome itself. */
+  private static void onInterrupt(boolean hasOpenSends) {
+    Thread.currentThread().interrupt();
+    if (hasOpenSends) {
+      throw Failure.interrupted().with(Failure.Effect.UNKNOWN).toException();
     }
   }
 

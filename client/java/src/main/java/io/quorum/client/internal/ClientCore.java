@@ -26,6 +26,7 @@ import io.quorum.client.Table;
 import io.quorum.client.Tail;
 import io.quorum.client.TailMany;
 import io.quorum.client.TailOptions;
+import io.quorum.client.UnknownOutcomeException;
 import io.quorum.v1.CreateTopicRequest;
 import java.lang.System.Logger.Level;
 import java.util.ArrayList;
@@ -48,6 +49,7 @@ public final class ClientCore implements QuorumClient {
   final long tableBytesMax;
   final int batchBytes;
   final OpenShards shards;
+  final ExitFlush exit;
   private final TailMultiplexer tables;
   final LockLine.Table lockLines = new LockLine.Table();
   private final Channel channel;
@@ -68,6 +70,7 @@ public final class ClientCore implements QuorumClient {
     this.batchBytes = batchBytes;
     cluster = new Cluster(loop, seeds, direct, credentials);
     shards = new OpenShards(loop, timeoutMs);
+    exit = new ExitFlush(timeoutMs, this::buffers);
     tables = new TailMultiplexer(cluster, false);
     channel = new StubChannel(this, seeds.get(0));
   }
@@ -82,6 +85,7 @@ public final class ClientCore implements QuorumClient {
     var client = new ClientCore(seeds, direct, credentials, timeoutMs, tableBytesMax, batchBytes);
     try {
       client.awaitNode(timeoutMs);
+      client.exit.register();
       client.loop.workers().execute(Log::warmUp);
       client.loop.workers().execute(Failure::warmUp);
       return client;
@@ -218,6 +222,7 @@ public final class ClientCore implements QuorumClient {
   public void close() {
     var errors = new ArrayList<QuorumException>();
     try {
+      exit.beginClose();
       shards.beginClose();
       // A handover waits only for the sends of a function that still runs.
       drain(shards.unattended(), errors);
@@ -225,17 +230,23 @@ public final class ClientCore implements QuorumClient {
       List<GroupMember> members = resources(GroupMember.class);
       members.forEach(member -> loop.execute(member::leave));
       members.forEach(GroupMember::close);
-      var buffers = new ArrayList<>(shards.all());
-      resources(TopicProducer.class).forEach(producer -> buffers.add(producer.buffer));
-      drain(buffers, errors);
+      drain(buffers(), errors);
       resources(OpenTable.class).forEach(OpenTable::close);
     } finally {
       shutDown(Failure.closed("client"));
       Log.flush();
     }
     if (!errors.isEmpty()) {
-      throw errors.stream().reduce(AppendBuffer::graver).orElseThrow();
+      // A refusal must not hide that another append may be in the log.
+      var unknown = errors.stream().filter(UnknownOutcomeException.class::isInstance);
+      throw unknown.findFirst().orElse(errors.getFirst());
     }
+  }
+
+  private List<AppendBuffer> buffers() {
+    var buffers = new ArrayList<>(shards.all());
+    resources(TopicProducer.class).forEach(producer -> buffers.add(producer.buffer));
+    return buffers;
   }
 
   private void drain(List<AppendBuffer> buffers, List<QuorumException> errors) {
@@ -311,6 +322,7 @@ public final class ClientCore implements QuorumClient {
   private synchronized void shutDown(Failure cause) {
     if (closed == null) {
       closed = cause;
+      exit.unregister();
       shards.clear();
       loop.execute(() -> cluster.close(cause));
       // One task each, so that a broken object does not keep the others open.

@@ -3,6 +3,7 @@ package io.quorum.client.internal;
 import static java.util.Objects.requireNonNull;
 
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /** A result that the loop decides once, and for which any thread may wait. */
@@ -40,23 +41,36 @@ final class Outcome<T> {
     }
   }
 
+  /** Returns null unless the outcome is a failure. */
+  @Nullable Failure failure() {
+    return decided ? failure : null;
+  }
+
+  private synchronized CountDownLatch latch() {
+    CountDownLatch awaited = latch != null ? latch : new CountDownLatch(1);
+    latch = awaited;
+    return awaited;
+  }
+
   void awaitDecision() throws InterruptedException {
-    CountDownLatch awaited;
-    synchronized (this) {
-      awaited = latch != null ? latch : new CountDownLatch(1);
-      latch = awaited;
-    }
+    CountDownLatch awaited = latch();
     // Either this reads the flag as set, or publish reads the latch.
     if (!decided) {
       awaited.await();
     }
   }
 
+  /** Returns false if the time passes first. */
+  boolean awaitDecision(long timeoutMs) throws InterruptedException {
+    CountDownLatch awaited = latch();
+    return decided || awaited.await(timeoutMs, TimeUnit.MILLISECONDS);
+  }
+
   /**
-   * Returns the result, or throws the failure. After an interrupt, {@code abandon} must make the
-   * loop decide at once, and the thread keeps its flag.
+   * After an interrupt, {@code abandon} must make the loop decide at once, and the thread keeps its
+   * flag.
    */
-  T await(Runnable abandon) {
+  void awaitDecision(Runnable abandon) {
     boolean interrupted = false;
     while (!isDecided()) {
       try {
@@ -69,6 +83,11 @@ final class Outcome<T> {
     if (interrupted) {
       Thread.currentThread().interrupt();
     }
+  }
+
+  /** Waits like {@link #awaitDecision(Runnable)}. Returns the result, or throws the failure. */
+  T await(Runnable abandon) {
+    awaitDecision(abandon);
     if (failure != null) {
       throw failure.toException();
     }

@@ -39,7 +39,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   }
 
   final LeadResponse.Grant.Partition grant;
-  final AppendBuffer buffer = new AppendBuffer(BUFFER_BYTES);
+  final AppendBuffer buffer;
 
   /** Delays the start of the function, and later detects its hang. */
   final EventLoop.Timer timer;
@@ -76,6 +76,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
       BooleanSupplier leaseHolds,
       Listener listener) {
     this.place = place;
+    buffer = new AppendBuffer(place.topic(), BUFFER_BYTES);
     this.grant = grant;
     this.leaseHolds = leaseHolds;
     this.listener = listener;
@@ -97,7 +98,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
             .setProducerEpoch(grant.getProducerEpoch())
             .setBaseSequence(0);
     sequencer = new Sequencer(client, place, topicId, this, stamp.build(), stopAtFailure);
-    writer = new PartitionWriter(client.loop, sequencer, buffer, Time.NEVER);
+    writer = new PartitionWriter(client, sequencer, buffer, null, Time.NEVER);
     txns = new ShardTxns(client, this, place, topicId, feed, stopAtFailure);
   }
 

@@ -5,7 +5,6 @@ import static java.util.Objects.requireNonNull;
 import io.quorum.client.Committed;
 import io.quorum.client.Header;
 import io.quorum.client.NewRecord;
-import io.quorum.client.QuorumException;
 import io.quorum.client.RefusedException;
 import io.quorum.client.Writer;
 import io.quorum.v1.Record;
@@ -20,15 +19,24 @@ final class PartitionWriter implements Writer {
   // The tag and the length of a record in a request.
   private static final int FRAME_BYTES = 5;
 
+  private final ClientCore client;
   private final EventLoop loop;
   private final Sequencer sequencer;
   private final AppendBuffer buffer;
+  private final AppendBuffer.@Nullable Scope scope;
   private final long timeoutMs;
 
-  PartitionWriter(EventLoop loop, Sequencer sequencer, AppendBuffer buffer, long timeoutMs) {
-    this.loop = loop;
+  PartitionWriter(
+      ClientCore client,
+      Sequencer sequencer,
+      AppendBuffer buffer,
+      AppendBuffer.@Nullable Scope scope,
+      long timeoutMs) {
+    this.client = client;
+    loop = client.loop;
     this.sequencer = sequencer;
     this.buffer = buffer;
+    this.scope = scope;
     this.timeoutMs = timeoutMs;
   }
 
@@ -47,17 +55,21 @@ final class PartitionWriter implements Writer {
   public CompletableFuture<Committed> send(List<NewRecord> records) {
     var future = new SendFuture();
     try {
-      submit(
-          records, null, false, append -> loop.callbacks().execute(() -> deliver(append, future)));
+      Append sent =
+          submit(records, null, false, one -> loop.callbacks().execute(() -> deliver(one, future)));
+      client.exit.afterSend(buffer, sent);
     } catch (RefusedException e) {
-      fail(future, e);
+      Failure refusal = Failure.of(e);
+      fail(future, refusal);
+      client.exit.afterRefusal(buffer, refusal);
     }
     return future;
   }
 
   @Override
   public Writer withTimeout(Duration timeout) {
-    return new PartitionWriter(loop, sequencer, buffer, Checks.positiveMillis("timeout", timeout));
+    long millis = Checks.positiveMillis("timeout", timeout);
+    return new PartitionWriter(client, sequencer, buffer, scope, millis);
   }
 
   Committed appendAndWait(@Nullable Condition condition, List<NewRecord> records) {
@@ -69,20 +81,20 @@ final class PartitionWriter implements Writer {
   /** Releases the memory last, so that slow callbacks slow down the senders. */
   private void deliver(Append append, SendFuture future) {
     try {
-      future.complete(append.outcome.await(loop));
-    } catch (QuorumException e) {
-      fail(future, e);
+      Failure failure = append.outcome.failure();
+      if (failure != null) {
+        fail(future, failure);
+      } else {
+        future.complete(append.outcome.await(loop));
+      }
     } finally {
       buffer.release(append);
     }
   }
 
-  private void fail(SendFuture future, QuorumException error) {
-    buffer.report(error);
-    if (future.getNumberOfDependents() == 0) {
-      buffer.logUnlessRead(future, sequencer.place, error);
-    }
-    future.completeExceptionally(error);
+  private void fail(SendFuture future, Failure failure) {
+    buffer.report(future, scope, sequencer.place, failure);
+    future.completeExceptionally(failure.toException());
   }
 
   private Append submit(
@@ -109,6 +121,7 @@ final class PartitionWriter implements Writer {
       }
       Checks.requestSize("the append", bytes);
       append = new Append(encoded, (int) bytes, condition, awaited, timeoutMs, onDecided);
+      append.scope = scope;
       // A callback would wait for room that only its own thread can make.
       buffer.admit(append, !loop.inCallback());
     } catch (RefusedException e) {
@@ -117,6 +130,7 @@ final class PartitionWriter implements Writer {
       }
       // The refusal takes its place in the queue, so that it stops exactly the later appends.
       append = new Append(List.of(), 0, null, awaited, timeoutMs, onDecided);
+      append.scope = scope;
       append.refusal = Failure.of(e);
       buffer.admit(append, false);
     }

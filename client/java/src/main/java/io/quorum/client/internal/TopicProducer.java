@@ -20,6 +20,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
 
 /** The {@link Producer}. Any thread may call this class. */
 final class TopicProducer implements Producer, Resource {
@@ -36,7 +37,7 @@ final class TopicProducer implements Producer, Resource {
   TopicProducer(ClientCore client, TopicDescription topic, ProducerOptions options) {
     this.client = client;
     this.topic = topic.toBuilder().clearPartitions().build();
-    buffer = new AppendBuffer(options.bufferBytes());
+    buffer = new AppendBuffer(topic.getName(), options.bufferBytes());
     stopAtFailure = options.stopAtFailure();
   }
 
@@ -47,28 +48,41 @@ final class TopicProducer implements Producer, Resource {
 
   @Override
   public Writer partition(int index) {
+    return partition(index, null);
+  }
+
+  private Writer partition(int index, AppendBuffer.@Nullable Scope scope) {
     if (index < 0 || index >= partitions()) {
       throw new IllegalArgumentException(
           "partition must be 0 to %d in %s, but is %d"
               .formatted(partitions() - 1, topic.getName(), index));
     }
-    return writer(index);
+    return writer(index, scope);
   }
 
   @Override
   public Writer partitionFor(ByteString key) {
+    return writer(place(key), null);
+  }
+
+  private int place(ByteString key) {
     hashesKeys = true;
-    return writer(Partitioner.partitionIn(topic, requireNonNull(key, "key"), partitions()));
+    return Partitioner.partitionIn(topic, requireNonNull(key, "key"), partitions());
   }
 
   @Override
   public Committed compareAndSet(KeyState state, ByteString value, NewRecord... also) {
-    return update(state, NewRecord.of(requireNonNull(state, "state").key(), value), also);
+    return update(state, NewRecord.of(requireNonNull(state, "state").key(), value), also, null);
   }
 
   @Override
   public Committed compareAndDelete(KeyState state, NewRecord... also) {
-    return update(state, NewRecord.tombstone(requireNonNull(state, "state").key()), also);
+    return update(state, NewRecord.tombstone(requireNonNull(state, "state").key()), also, null);
+  }
+
+  @Override
+  public Producer scope() {
+    return new Scoped();
   }
 
   @Override
@@ -84,15 +98,16 @@ final class TopicProducer implements Producer, Resource {
     try {
       buffer.flush();
     } finally {
+      client.forget(this);
       client.loop.execute(() -> abort(CLOSED));
     }
   }
 
+  /** The client keeps the producer, so that each of its closes reports a failed send. */
   @Override
   public void abort(Failure cause) {
     buffer.close(cause);
     sequencers.values().forEach(sequencer -> sequencer.close(cause));
-    client.forget(this);
   }
 
   /** The producer keeps its partition count, because the order of each key depends on that. */
@@ -123,7 +138,8 @@ final class TopicProducer implements Producer, Resource {
     }
   }
 
-  private Committed update(KeyState state, NewRecord first, NewRecord[] also) {
+  private Committed update(
+      KeyState state, NewRecord first, NewRecord[] also, AppendBuffer.@Nullable Scope scope) {
     var records = new ArrayList<>(List.of(first));
     for (NewRecord record : requireNonNull(also, "also")) {
       checkAlso(state, record);
@@ -140,7 +156,7 @@ final class TopicProducer implements Producer, Resource {
     }
     try {
       // The topic may have grown since this producer was opened.
-      return writer(state.partition())
+      return writer(state.partition(), scope)
           .appendAndWait(new Condition(read.offset(), true, read.lastEpoch()), records);
     } catch (RefusedException e) {
       boolean unmet = Condition.isUnmet(e.reason());
@@ -149,13 +165,60 @@ final class TopicProducer implements Producer, Resource {
     }
   }
 
-  private PartitionWriter writer(int index) {
+  private PartitionWriter writer(int index, AppendBuffer.@Nullable Scope scope) {
     Sequencer sequencer = sequencers.computeIfAbsent(index, this::newSequencer);
-    return new PartitionWriter(client.loop, sequencer, buffer, client.timeoutMs);
+    return new PartitionWriter(client, sequencer, buffer, scope, client.timeoutMs);
   }
 
   private Sequencer newSequencer(int index) {
     var place = new TopicPartition(topic.getName(), index);
     return new Sequencer(client, place, topic.getTopicId(), null, null, stopAtFailure);
+  }
+
+  private final class Scoped implements Producer {
+    private final AppendBuffer.Scope scope = buffer.new Scope();
+
+    @Override
+    public int partitions() {
+      return TopicProducer.this.partitions();
+    }
+
+    @Override
+    public Writer partition(int index) {
+      return TopicProducer.this.partition(index, scope);
+    }
+
+    @Override
+    public Writer partitionFor(ByteString key) {
+      return writer(place(key), scope);
+    }
+
+    @Override
+    public Committed compareAndSet(KeyState state, ByteString value, NewRecord... also) {
+      return update(state, NewRecord.of(requireNonNull(state, "state").key(), value), also, scope);
+    }
+
+    @Override
+    public Committed compareAndDelete(KeyState state, NewRecord... also) {
+      return update(state, NewRecord.tombstone(requireNonNull(state, "state").key()), also, scope);
+    }
+
+    @Override
+    public Producer scope() {
+      return new Scoped();
+    }
+
+    @Override
+    public void flush() {
+      client.loop.checkNotInCallback();
+      scope.flush();
+    }
+
+    @Override
+    public void close() {
+      client.loop.checkNotInCallback();
+      scope.close();
+      scope.flush();
+    }
   }
 }

@@ -1,0 +1,159 @@
+package io.quorum.client;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertArrayEquals;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.locks.LockSupport;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+/** Programs that end without closing their client. */
+class ExitTest {
+  private static final String COMPLAINT = "not all sends are stored; the first was to t: ";
+
+  private final List<Process> programs = new ArrayList<>();
+
+  @AfterEach
+  void killPrograms() {
+    programs.forEach(Process::destroyForcibly);
+  }
+
+  @Test
+  void sendsOfMainAndOfLateHooksAreStored() throws Exception {
+    try (var node = new ScriptedNode()) {
+      Process program = start(node, "hooks");
+      long[] stored = new long[3];
+      while (program.isAlive()) {
+        ScriptedNode.Batch batch = node.poll(100);
+        if (batch != null) {
+          for (var part : batch.exchange().request().getTopics(0).getPartitionsList()) {
+            long end = part.getProducer().getBaseSequence() + part.getRecordsCount();
+            stored[part.getPartition()] = Math.max(stored[part.getPartition()], end);
+          }
+          batch.commit(0);
+        }
+      }
+      assertFalse(errorsOf(program, 0).contains("quorum:"));
+      assertArrayEquals(new long[] {1000, 20, 20}, stored);
+    }
+  }
+
+  @Test
+  void exitFromCallbackWaitsForLaterSendAndPrintsItsRefusal() throws Exception {
+    try (var node = new ScriptedNode()) {
+      Process program = start(node, "callback");
+      var batches = List.of(node.next(), node.next());
+      int first = batches.get(0).sent().getPartition();
+      var output = program.inputReader(UTF_8);
+      assertEquals("sent", output.readLine());
+      batches.get(first).commit(0);
+      assertEquals("exiting", output.readLine());
+      batches.get(1 - first).refuse("ACCESS_DENIED");
+      assertTrue(errorsOf(program, 3).contains(COMPLAINT + "ACCESS_DENIED"));
+    }
+  }
+
+  /** If each of the hook's sends waited for its own timeout, the test would time out. */
+  @Test
+  void deadClusterDelaysExitByOneTimeout() throws Exception {
+    Process program;
+    try (var node = new ScriptedNode()) {
+      program = start(node, "outage");
+      assertEquals("connected", program.inputReader(UTF_8).readLine());
+    }
+    program.getOutputStream().close();
+    assertTrue(errorsOf(program, 0).contains(COMPLAINT));
+  }
+
+  private Process start(ScriptedNode node, String mode) throws IOException {
+    String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
+    var command = new ArrayList<>(List.of(java, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"));
+    command.addAll(List.of("-cp", System.getProperty("java.class.path"), Program.class.getName()));
+    command.addAll(List.of(node.address(), mode));
+    programs.add(new ProcessBuilder(command).start());
+    return programs.getLast();
+  }
+
+  private static String errorsOf(Process program, int exitCode) throws Exception {
+    var errors = ScriptedKeys.start(() -> program.getErrorStream().readAllBytes());
+    int actual = program.waitFor();
+    String text = new String(errors.get(), UTF_8);
+    assertEquals(exitCode, actual, text);
+    return text;
+  }
+
+  static final class Program {
+    public static void main(String[] words) throws IOException {
+      Duration timeout = words[1].equals("outage") ? Duration.ofSeconds(3) : KeysFixture.WAIT;
+      var builder = QuorumClient.builder(words[0]).timeout(timeout);
+      Producer producer = open(builder);
+      switch (words[1]) {
+        case "hooks" -> {
+          afterOwnHook(() -> send(producer, 1, 20));
+          afterOwnHook(() -> send(open(builder), 2, 20));
+          var _ = send(producer, 0, 1000);
+        }
+        case "callback" -> {
+          Runtime.getRuntime().addShutdownHook(new Thread(Program::announceExit));
+          var _ = send(producer, 1, 1);
+          var _ = send(producer, 0, 1).thenRun(() -> System.exit(3));
+          System.out.println("sent");
+          var _ = System.in.read();
+        }
+        default -> {
+          afterOwnHook(() -> send(producer, 0, 1000));
+          System.out.println("connected");
+          var _ = System.in.read();
+          var _ = send(producer, 0, 1);
+        }
+      }
+    }
+
+    /** On a busy machine, a new JVM may need longer than a short timeout. */
+    private static Producer open(QuorumClient.Builder builder) {
+      while (true) {
+        try {
+          return builder.connect().producer("t");
+        } catch (RefusedException e) {
+          System.err.println(e);
+        }
+      }
+    }
+
+    /** Gives the library's hook the time to begin its wait. */
+    private static void announceExit() {
+      LockSupport.parkNanos(Duration.ofSeconds(1).toNanos());
+      System.out.println("exiting");
+    }
+
+    /** Adds a hook that does its work once the library's hook has ended. */
+    private static void afterOwnHook(Runnable work) {
+      Runnable late =
+          () -> {
+            do {
+              LockSupport.parkNanos(Duration.ofMillis(200).toNanos());
+            } while (Thread.getAllStackTraces().keySet().stream()
+                .anyMatch(thread -> thread.getName().equals("quorum-exit")));
+            work.run();
+          };
+      Runtime.getRuntime().addShutdownHook(new Thread(late));
+    }
+
+    private static CompletableFuture<Committed> send(Producer producer, int partition, int count) {
+      var records = List.of(NewRecord.of("k", "v".repeat(1000)));
+      for (int i = 1; i < count; i++) {
+        var _ = producer.partition(partition).send(records);
+      }
+      return producer.partition(partition).send(records);
+    }
+  }
+}
