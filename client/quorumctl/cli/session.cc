@@ -43,6 +43,16 @@ std::string Verdict(ExitCode code) {
   }
 }
 
+// The last attempt may be too short for the answer that there is no leader. A stream that waits for
+// a leader gets no answer at all.
+bool MayLackLeader(const Error& error) {
+  if (error.origin == Error::Origin::kNotSent) return false;
+  return error.reason == v1::ERROR_REASON_LEADER_NOT_AVAILABLE ||
+         error.reason == v1::ERROR_REASON_NOT_LEADER ||
+         error.code == google::rpc::DEADLINE_EXCEEDED ||
+         (error.code == google::rpc::UNAVAILABLE && error.origin == Error::Origin::kTransport);
+}
+
 // The advice that names an option of this verb, or "".
 std::string OptionAdvice(const Error& error, const std::string& look, const std::string& verb) {
   const bool sizes_topic = verb == "topic create" || verb == "topic alter" || verb == "bench";
@@ -55,14 +65,6 @@ std::string OptionAdvice(const Error& error, const std::string& look, const std:
   }
   if (reason == v1::ERROR_REASON_OFFSET_OUT_OF_RANGE && (verb == "tail" || verb == "read")) {
     return "use an offset within the log, or read with --from=earliest: " + look;
-  }
-  // The last attempt may be too short for the answer that there is no leader.
-  const bool may_lack_leader = reason == v1::ERROR_REASON_LEADER_NOT_AVAILABLE ||
-                               reason == v1::ERROR_REASON_NOT_LEADER ||
-                               error.code == google::rpc::DEADLINE_EXCEEDED;
-  if (may_lack_leader && (verb == "tail" || verb == "read")) {
-    return "raise --timeout, or accept missing records with --stale-ok; see which node is down: " +
-           look;
   }
   // The usual advice, a later time, would leave bad values in place.
   if (reason == v1::ERROR_REASON_HISTORY_COMPACTED && verb == "undo") {
@@ -145,6 +147,10 @@ std::string Advice(const Error& error, ExitCode code, const std::string& look,
     default:
       return absl::StrCat("see the current state: ", look);
   }
+}
+
+std::string StaleOkAdvice(const std::string& look) {
+  return "raise --timeout, or accept old data with --stale-ok; see which node is down: " + look;
 }
 
 std::string WhyLine(const Error& error) {
@@ -253,6 +259,7 @@ void Session::Warn(const std::string& warning) const { Note("warning: " + warnin
 ExitCode Session::Report(const std::string& what, const Error& error, ExitCode code,
                          const std::string& look, std::string advice) const {
   const std::string verdict = absl::StrCat(what, ": ", Verdict(code));
+  if (advice.empty() && offers_stale_ok && MayLackLeader(error)) advice = StaleOkAdvice(look);
   if (advice.empty()) advice = Advice(error, code, look, verb);
   // A missing ACL entry matters less than an attempt that may have been executed.
   Explain(verdict, code == ExitCode::kUnknown ? Error() : error, advice, WhyLine(error));

@@ -76,6 +76,8 @@ struct Session {
   // The options of the command line that choose the cluster and the credentials, each after a
   // space.
   std::string connection = {};
+  // The verb sets this if the same command with --stale-ok would need no leader.
+  bool offers_stale_ok = false;
 
   // MessageLine, with `connection` in a suggested command, so that it reaches the same cluster.
   std::string Message(const std::string& text) const;
@@ -145,6 +147,9 @@ struct Session {
 
 // One line with the reason, the message, the leader if one is named, and the number of attempts.
 std::string WhyLine(const Error& error);
+
+// The advice for a read that has found no leader. `look` is the command that shows more.
+std::string StaleOkAdvice(const std::string& look);
 
 // The advice after a failed call. `look` is the command that shows more. The advice names only
 // options that `verb` has.

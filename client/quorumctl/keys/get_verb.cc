@@ -114,6 +114,7 @@ struct GetCommand : KeyOrPrefixCommand {
   bool HasRawOutput() const override { return true; }
 
   ExitCode Run(Session& session) override {
+    session.offers_stale_ok = !stale_ok && !at_ms.has_value();
     if (by_prefix() && at_ms.has_value())
       return PastKeys{session, target, key.value_or("")}.PrintAt(*at_ms);
     if (by_prefix())

@@ -22,6 +22,7 @@ struct ListKeys : KeyOrPrefixCommand {
   }
   bool HasRawOutput() const override { return true; }
   ExitCode Run(Session& session) override {
+    session.offers_stale_ok = !stale_ok && !at_ms.has_value();
     if (at_ms.has_value()) {
       return PastKeys{session, target, key.value_or(""), /*by_prefix=*/true, keys_only}.PrintAt(
           *at_ms);

@@ -29,6 +29,7 @@ struct ReadRange : RecordReadCommand {
   }
 
   ExitCode Run(Session& session) override {
+    session.offers_stale_ok = !stale_ok && !linearizable;
     const std::string name = target.ToString();
     ReadSpec spec{partition};
     if (const Offset* start = std::get_if<Offset>(&from)) spec.start = *start;

@@ -412,12 +412,12 @@ class TailRun {
     const std::string name = command_.target.ToString();
     const std::string what = absl::StrCat("tail ", name, ": ended by --timeout");
     const auto lacks_end = [](const auto& part) { return !part.second.old_end.has_value(); };
-    if (command_.until_end && !command_.stale_ok && !offsets_listed_ &&
+    const bool needs_end =
+        command_.until_end || std::holds_alternative<TailFromLatest>(command_.from);
+    if (session_.offers_stale_ok && needs_end &&
         std::any_of(parts_.begin(), parts_.end(), lacks_end)) {
       session_.Explain(what, "no leader has named the end of the log in that time",
-                       "raise --timeout, or accept missing records with --stale-ok; see which "
-                       "node is down: " +
-                           Suggest("status", {command_.target.topic}));
+                       StaleOkAdvice(Suggest("quorum describe", {name}, {"--stale-ok"})));
     } else {
       session_.Explain(what, "no record arrived in that time",
                        "see where the log ends: " + Suggest("offsets", {name}));
@@ -449,7 +449,10 @@ class TailRun {
   Consumer consumer_;
 };
 
-ExitCode Tail::Run(Session& session) { return TailRun(*this, session).Run(); }
+ExitCode Tail::Run(Session& session) {
+  session.offers_stale_ok = !stale_ok && !linearizable && !last && !until_ms;
+  return TailRun(*this, session).Run();
+}
 
 const Verb<Tail> kTail("tail", kTailHelp);
 

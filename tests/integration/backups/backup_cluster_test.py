@@ -99,13 +99,18 @@ class ChangingClusterTest(BackupCase):
 
     def test_the_last_node_saves_its_replica(self) -> None:
         self.ctl("topic create t --replicas=3")
+        self.ctl("topic create keys --keys --replicas=3")
+        self.ctl("put keys k v")
         self.fill("t", 20)
-        self.ctl(f"read t:0 --direct --bootstrap={self.cluster.addresses[1]}")
+        for verb in ("read t:0", "get keys k"):
+            self.ctl(f"{verb} --direct --bootstrap={self.cluster.addresses[1]}")
         self.cluster.kill(2)
         self.cluster.kill(3)
         self.assertIn("--stale-ok", self.ctl("backup t --to=saved --timeout=4s", code=4))
-        self.assertIn("--stale-ok", self.ctl("read t:0 --timeout=4s", code=4))
-        self.assertIn("--stale-ok", self.ctl("tail t:0 --until-end --timeout=4s", code=4))
+        for line in ("read t:0 --timeout=4s", "tail t:0 --until-end --timeout=4s",
+                     "tail t:0 --until-end", "get keys k --timeout=4s", "list keys --timeout=4s"):
+            self.assertIn("with --stale-ok", self.ctl(line, code=4), line)
+        self.assertNotIn("with --stale-ok", self.ctl("tail t:0 --last=1 --timeout=4s", code=4))
         for verb in ("read t:0", "tail t:0 --until-end"):
             self.assertEqual(len(self.ctl(f"{verb} --stale-ok").splitlines()), 20)
         self.assertIn("may be old", self.outputs("backup --all --to=saved --stale-ok")[1])
