@@ -38,7 +38,7 @@ DEFINE_string(topic, "bench", "load, idle, gap: the topic, which is created if i
 DEFINE_uint32(partitions, 1, "load, idle: partitions of the topic.");
 DEFINE_string(client, "append",
               "load: append, idempotent, batch or producer (tests/bench/runs.h).");
-DEFINE_uint64(tails, 1000, "tails, relayed: number of tails.");
+DEFINE_uint64(tails, 1000, "tails: number of tails.");
 DEFINE_double(settle_seconds, 5, "idle: pause before the measured part.");
 DEFINE_bool(freeze, false, "gap: the leader gets SIGSTOP instead of SIGKILL.");
 DEFINE_uint64(errors_max, 100, "load: the run fails after so many failed calls.");
@@ -50,8 +50,8 @@ namespace quorum::bench {
 namespace {
 
 constexpr char kUsage[] =
-    "usage: quorum_bench (load | tails | relayed | fsync | idle | gap | jobs | echo-server) "
-    "[FLAGS]; see --help";
+    "usage: quorum_bench (load | tails | fsync | idle | gap | jobs | echo-server) [FLAGS]; "
+    "see --help";
 
 Duration Span(double seconds) { return std::chrono::nanoseconds(std::llround(seconds * 1e9)); }
 
@@ -115,7 +115,6 @@ nlohmann::json Run(const std::string& verb, const Clock& clock) {
   if (verb == "tails") {
     return RunTails(clock, SystemFromFlags(), FLAGS_topic, FLAGS_partitions, FLAGS_tails);
   }
-  if (verb == "relayed") return RunRelayed(clock, SystemFromFlags(), LoadFromFlags(), FLAGS_tails);
   return nullptr;
 }
 

@@ -70,11 +70,6 @@ nlohmann::json RunLoad(const Clock& clock, const System& system, const LoadSpec&
 nlohmann::json RunTails(const Clock& clock, const System& system, const std::string& topic,
                         uint32_t partitions, size_t count);
 
-// Measures a load twice: alone, and while the first node relays `count` idle tails of another topic
-// on one TailMany. Counts the tails that end.
-nlohmann::json RunRelayed(const Clock& clock, const System& system, const LoadSpec& spec,
-                          size_t count);
-
 struct SyncSpec {
   std::string folder;
   size_t bytes = 4096;

@@ -1,6 +1,6 @@
 // Runs a command whose fsync and fdatasync take longer.
 //
-//	slow_sync [-mb-per-second=N] [-while=FILE] MILLISECONDS COMMAND...
+//	slow_sync MILLISECONDS COMMAND...
 //
 // The command keeps this process id. A seccomp filter holds each of its syncs until a child process
 // releases it, so concurrent syncs overlap. Other system calls do not stop, as they would under
@@ -8,13 +8,10 @@
 package main
 
 import (
-	"flag"
-	"fmt"
 	"log"
 	"os"
 	"os/exec"
 	"runtime"
-	"slices"
 	"syscall"
 	"time"
 	"unsafe"
@@ -24,41 +21,6 @@ import (
 
 // The child gets this word instead of a command, and the filter's listener as descriptor 3.
 const childWord, childListener = "--release", 3
-
-var (
-	bandwidth = flag.Int64("mb-per-second", 0,
-		"a sync also waits until a disk of this bandwidth has taken all earlier writes")
-	switchFile = flag.String("while", "", "syncs are slow only while this file exists")
-)
-
-// A disk takes the bytes that the command writes to any file in their order, without a cache.
-type disk struct {
-	written int64
-	idleAt  time.Time
-}
-
-// The disk sees a write at most so much later.
-const diskPeriod = 5 * time.Millisecond
-
-func (d *disk) takeWrites() {
-	if now := time.Now(); d.idleAt.Before(now) {
-		d.idleAt = now
-	}
-	if *bandwidth <= 0 {
-		return
-	}
-	// These counters leave out sendmsg, which gRPC uses for its sockets.
-	var read, written int64
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", os.Getppid()))
-	if err == nil {
-		_, err = fmt.Sscanf(string(text), "rchar: %d\nwchar: %d", &read, &written)
-	}
-	if err != nil {
-		log.Fatal(err)
-	}
-	d.idleAt = d.idleAt.Add(time.Duration((written - d.written) * 1000 / *bandwidth))
-	d.written = written
-}
 
 // These are struct seccomp_notif and struct seccomp_notif_resp.
 type (
@@ -115,7 +77,6 @@ func releaseSyncs(delay time.Duration) {
 		due time.Time
 	}
 	var held []sync
-	var device disk
 	for {
 		for len(held) > 0 && !time.Now().Before(held[0].due) {
 			ioctl(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(
@@ -123,37 +84,28 @@ func releaseSyncs(delay time.Duration) {
 			held = held[1:]
 		}
 		left := time.Hour
-		if *bandwidth > 0 {
-			left = diskPeriod
-		}
 		if len(held) > 0 {
 			left = min(left, max(0, time.Until(held[0].due)))
 		}
 		wait := unix.NsecToTimespec(left.Nanoseconds())
 		ready, _ := unix.Ppoll([]unix.PollFd{{Fd: childListener, Events: unix.POLLIN}}, &wait, nil)
-		device.takeWrites()
 		var next notification
 		if ready > 0 && ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&next)) {
-			var due time.Time
-			if *switchFile == "" || unix.Access(*switchFile, unix.F_OK) == nil {
-				due = device.idleAt.Add(delay)
-			}
-			held = append(held, sync{next.id, due})
+			held = append(held, sync{next.id, time.Now().Add(delay)})
 		}
 	}
 }
 
 func main() {
-	const usage = "usage: slow_sync [-mb-per-second=N] [-while=FILE] MILLISECONDS COMMAND..."
-	flag.Parse()
-	if flag.NArg() < 2 {
+	const usage = "usage: slow_sync MILLISECONDS COMMAND..."
+	if len(os.Args) < 3 {
 		log.Fatal(usage)
 	}
-	delay, err := time.ParseDuration(flag.Arg(0) + "ms")
+	delay, err := time.ParseDuration(os.Args[1] + "ms")
 	if err != nil || delay < 0 {
 		log.Fatal(usage)
 	}
-	command := flag.Args()[1:]
+	command := os.Args[2:]
 	if command[0] == childWord {
 		releaseSyncs(delay)
 	}
@@ -161,8 +113,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	settings := slices.Clone(os.Args[1 : len(os.Args)-len(command)])
-	child := exec.Command("/proc/self/exe", append(settings, childWord)...)
+	child := exec.Command("/proc/self/exe", os.Args[1], childWord)
 	child.ExtraFiles, child.Stderr = []*os.File{holdSyncs()}, os.Stderr
 	child.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := child.Start(); err != nil {

@@ -24,9 +24,7 @@ var (
 	address     = flag.String("address", "", "HOST:PORT of the node")
 	callName    = flag.String("call", "put", "put, get, append, etcd-put or etcd-get")
 	topic       = flag.String("topic", "t", "the topic, which must exist")
-	topics      = flag.Int("topics", 1, "uses TOPIC, TOPIC1, TOPIC2 and so on in turn")
 	keyCount    = flag.Int("keys", 1000, "the keys that are used in turn; they are put before any Get")
-	valueBytes  = flag.Int("value-bytes", 256, "the size of the random values")
 	connections = flag.Int("connections", 16, "the connections that are used in turn")
 	callers     = flag.Int("callers", 256, "the open calls of a closed loop")
 	rate        = flag.Float64("rate", 0, "the calls a second of an open loop, instead of -callers")
@@ -45,7 +43,7 @@ func main() {
 	flag.Parse()
 	kind, isKnown := callKinds[*callName]
 	if !isKnown || *address == "" || flag.NArg() > 0 || *rate < 0 || min(*deadline, *length) <= 0 ||
-		min(*topics, *keyCount, *valueBytes, *connections, *callers) < 1 {
+		min(*keyCount, *connections, *callers) < 1 {
 		flag.Usage()
 		os.Exit(2)
 	}
@@ -61,7 +59,7 @@ func main() {
 	if kind.writer != "" {
 		l.prepare(callKinds[kind.writer].requests())
 	}
-	l.prepare(l.requests[:min(len(l.requests), max(*topics, min(*connections, *callers)))])
+	l.prepare(l.requests[:min(len(l.requests), *connections, *callers)])
 	fmt.Println("ready")
 	check(json.NewEncoder(os.Stdout).Encode(l.measure()))
 }

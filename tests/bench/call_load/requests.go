@@ -11,8 +11,8 @@ import (
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 )
 
-// Large values get fewer keys, so that the requests fit into this much memory.
-const requestsBytesMax = 32 << 20
+// The size of the random values.
+const valueBytes = 256
 
 type request struct {
 	path string
@@ -76,14 +76,11 @@ func (k callKind) request(topic, key string, value []byte) *request {
 
 // requests returns one request for each key.
 func (k callKind) requests() []*request {
-	all := make([]*request, max(*topics, min(*keyCount, requestsBytesMax / *valueBytes)))
+	all := make([]*request, *keyCount)
 	for i := range all {
-		name, value := *topic, make([]byte, *valueBytes)
-		if i%*topics > 0 {
-			name += fmt.Sprint(i % *topics)
-		}
+		value := make([]byte, valueBytes)
 		rand.Read(value)
-		all[i] = k.request(name, fmt.Sprintf("%s/%07d", *topic, i), value)
+		all[i] = k.request(*topic, fmt.Sprintf("%s/%07d", *topic, i), value)
 	}
 	return all
 }

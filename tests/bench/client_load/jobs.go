@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -122,28 +121,15 @@ func (l library) tail(topic string, job loop.Job, p *loop.Progress) error {
 	return nil
 }
 
-// consume stops itself after the last record if calls fail, because UntilEnd retries nothing.
 func (l library) consume(topic string, job loop.Job, p *loop.Progress) error {
-	options := &quorum.ConsumeOptions{UntilEnd: job.FailEvery == 0, BatchRecords: job.Batch,
+	options := &quorum.ConsumeOptions{UntilEnd: true,
 		StoreInterval: time.Duration(job.Interval * 1e9)}
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
 	var mutex sync.Mutex
-	calls := 0
-	handle := func(_ context.Context, batch quorum.Batch) error {
-		time.Sleep(time.Duration(job.Handling * 1e9))
-		mutex.Lock()
-		defer mutex.Unlock()
-		if calls++; job.FailEvery > 0 && calls%job.FailEvery == 0 {
-			return errors.New("a planned failure")
-		}
-		if p.Read(job, len(batch.Entries)) && !options.UntilEnd {
-			stop()
-		}
-		return nil
-	}
-	if err := l.client.Consume(ctx, topic, job.Group, options, handle); ctx.Err() == nil {
-		return err
-	}
-	return nil
+	return l.client.Consume(ctx, topic, job.Group, options,
+		func(_ context.Context, batch quorum.Batch) error {
+			mutex.Lock()
+			defer mutex.Unlock()
+			p.Read(job, len(batch.Entries))
+			return nil
+		})
 }

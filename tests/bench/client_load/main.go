@@ -3,8 +3,8 @@
 //	client_load HOST:PORT,... [VALUE_BYTES | FILE_OF_VALUES]
 //
 // With one address, all calls go to that node. The client of a load is "append" for unary calls,
-// "go-producer", "go-shard", or "read" for linearizable reads of one record. Only the first two
-// take several records in a call. Jobs bring their own values.
+// "go-producer" or "go-shard". Only the first two take several records in a call. Jobs bring their
+// own values.
 package main
 
 import (
@@ -74,21 +74,9 @@ func putter(shard *quorum.Shard) loop.Write {
 	}
 }
 
-func reader(client *quorum.Client, topic string) loop.Write {
-	stub := quorumv1.NewLogServiceClient(client.Conn())
-	request := &quorumv1.ReadRequest{Topic: topic, Partition: new(uint32), Linearizable: true,
-		Start: &quorumv1.ReadRequest_Earliest{Earliest: true}, MaxRecords: new(int64(1))}
-	return func(int) error {
-		_, err := stub.Read(ctx, request)
-		return err
-	}
-}
-
 func open(client *quorum.Client, target loop.Target) []loop.Write {
 	writes := make([]loop.Write, target.Partitions)
 	switch target.Client {
-	case "read":
-		return []loop.Write{reader(client, target.Topic)}
 	case "append":
 		for i := range writes {
 			writes[i] = appender(client, target.Topic, uint32(i))

@@ -1,20 +1,18 @@
-"""Writes a backlog, and reads it with the clients of each side, for `streams` and `groups`."""
+"""Writes a backlog, and reads it with the clients of each side, for the run `streams`."""
 
 import contextlib
 import json
 import os
-import time
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 from pathlib import Path
-from typing import Any
 
 import libraries
 from clients import checked
 from clusters import Cluster, Load
 from jobs import Job
 from key_cluster import Case, KeyCluster
-from processes import Failure, Process, Run, peak_bytes
+from processes import Process, Run
 from session import Session
 
 VALUE_BYTES = 256
@@ -38,23 +36,11 @@ def fill(cluster: Cluster, values: int | Path, records: int, partitions: int = 1
     return int(append(cluster, values, load, 0, records / load.records / load.rate)["records"])
 
 
-def peak_mib(cluster: Cluster) -> float:
-    return max(peak_bytes(node.pid) for node in cluster.nodes.values()) / 2**20
-
-
 def create(one: KeyCluster, topic: str, flags: str = "") -> None:
     """Node 1 leads all partitions, so that the calls of all sides take the same path."""
     one.create(topic, flags)
     one.control(f"quorum alter {topic} --nodes=1,2,3 --wait")
     one.control(f"elect {topic}")
-
-
-def cpu_of(process: Process) -> float:
-    """Waits for a success. Returns the CPU seconds of the process and of those that it awaited."""
-    _, status, usage = os.wait4(process.pid, 0)
-    process.popen.returncode = os.waitstatus_to_exitcode(status)
-    process.succeed()
-    return usage.ru_utime + usage.ru_stime
 
 
 class Backlog:
@@ -75,21 +61,17 @@ class Backlog:
         yield name
         self.one.control(f"topic delete {name}")
 
-    def _read(self, reader: Process, job: Job) -> Run:
-        return job.run(reader) | {"peak_mib": peak_mib(self.cluster)}
-
     def _go(self, job: Job) -> Run:
         command = [self.cluster.place.folder / f"{self.side.name}-go", self.cluster.addresses(0)]
         with self.cluster.spawn("reader", command, True) as reader:
-            return self._read(reader, job)
+            return job.run(reader)
 
     def tail(self) -> Run:
         return self._go(Job("tail", "t", self.records))
 
-    def go(self, **settings: Any) -> Run:
-        """The settings are fields of a Job."""
+    def go(self, interval: float) -> Run:
         with self.group() as group:
-            return self._go(Job("group", "t", self.records, group=group, **settings))
+            return self._go(Job("group", "t", self.records, group=group, interval=interval))
 
     def start_java(self, command: Sequence[object]) -> None:
         self._java = self.cluster.spawn("java", [*command, self.cluster.addresses(0)], True)
@@ -97,34 +79,16 @@ class Backlog:
     def java(self, interval: float) -> Run:
         assert self._java
         with self.group() as group:
-            return self._read(self._java,
-                              Job("group", "t", self.records, group=group, interval=interval))
-
-    def cat(self, value_bytes: int, *launcher: str) -> Run:
-        """Runs the side's `quorumctl consume --batch=1000 -- cat` into a file."""
-        printed = self.cluster.folder / "printed"
-        with self.group() as group:
-            began = time.monotonic()
-            cpu = cpu_of(self.cluster.spawn("consume", [
-                "sh", "-c", 'exec "$@" >"$0"', printed, *launcher, self.side.quorumctl, "consume",
-                "t", "-o", "raw", f"--bootstrap={self.cluster.addresses(0)}", f"--group={group}",
-                "--batch=1000", "--until-end", "--", "cat"]))
-            seconds = time.monotonic() - began
-        if (records := printed.stat().st_size // (value_bytes + 1)) != self.records:
-            raise Failure(f"consume has printed {records} of {self.records} records")
-        printed.unlink()
-        return {"records": records, "records_per_second": records / seconds, "cpu_seconds": cpu,
-                "peak_mib": peak_mib(self.cluster)}
+            return Job("group", "t", self.records, group=group, interval=interval).run(self._java)
 
 
 @contextlib.contextmanager
-def filled(case: Case, values: int | Path, records: int,
-           partitions: int = 1) -> Iterator[list[Backlog]]:
+def filled(case: Case, records: int, partitions: int) -> Iterator[list[Backlog]]:
     """Yields a backlog for each side."""
-    with case.side_by_side(*(side.name for side in case.sides)) as clusters:
+    with case.side_by_side(*case.side_names) as clusters:
         backlogs = [Backlog(one, partitions) for one in clusters]
         for backlog in backlogs:
-            backlog.records = fill(backlog.cluster, values, records, partitions)
+            backlog.records = fill(backlog.cluster, VALUE_BYTES, records, partitions)
         # The kernel would otherwise write them during the first round.
         os.sync()
         yield backlogs

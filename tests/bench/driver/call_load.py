@@ -5,7 +5,7 @@ import os
 import libraries
 from clusters import NODES
 from key_cluster import KeyCluster
-from processes import Process, Run, on_cores
+from processes import Run, on_cores
 from session import Session
 
 CALLS = ("put", "get", "append")
@@ -15,24 +15,18 @@ NODE_CORES = _CORES[:-1] or _CORES
 
 
 def build(session: Session) -> None:
-    libraries.build_module("call_load", session.place.folder / "call_load")
+    libraries.build_for_sides(session, "call_load")
 
 
 def follower_of(leader: int) -> int:
     return leader % len(NODES) + 1
 
 
-def start(one: KeyCluster, node: int, call: str, warmup: float, seconds: float,
-          **flags: object) -> Process:
-    """The flags are those of the program, with _ for -."""
-    flags |= {"address": one.cluster.address(node), "warmup": f"{warmup}s", "length": f"{seconds}s",
-              "call": call if one.is_quorum else f"etcd-{call}"}
-    command = [one.session.place.folder / "call_load",
-               *(f"-{name.replace('_', '-')}={value}" for name, value in flags.items())]
-    return one.cluster.spawn("call_load", on_cores(_CORES[-1:], command), True)
-
-
 def measure(one: KeyCluster, node: int, call: str, warmup: float, seconds: float,
             **flags: object) -> Run:
-    with start(one, node, call, warmup, seconds, **flags) as client:
+    """The flags are those of the program."""
+    flags |= {"address": one.cluster.address(node), "warmup": f"{warmup}s", "length": f"{seconds}s",
+              "call": call if one.is_quorum else f"etcd-{call}"}
+    command = [one.program("call_load"), *(f"-{name}={value}" for name, value in flags.items())]
+    with one.cluster.spawn("call_load", on_cores(_CORES[-1:], command), True) as client:
         return one.cluster.follow(client)

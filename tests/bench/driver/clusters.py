@@ -200,8 +200,6 @@ class Programs:
     quorumd: Path
     generator: Path
     flags: Sequence[str] = ()
-    # Only for the cases that measure it.
-    quorumctl: Path | None = None
 
 
 class Quorum(Cluster):

@@ -6,12 +6,13 @@ import io
 import os
 import tempfile
 import unittest
+import zlib
 from pathlib import Path
 
 import options
 import results
+import values
 import writers
-from cases import CASES
 from clusters import Cluster, Kafka, KafkaTuning, Load, Peer, Place
 from processes import Failure, cpu_seconds
 from session import Session
@@ -37,19 +38,12 @@ class OptionsTest(FolderTest):
 
     def test_cases_narrow_only_their_own_runs(self):
         cases = set(options.parse(["--cases=hot,calls"]).cases)
-        self.assertEqual(cases & {"hot", "open", "calls", "watchers", "locks"},
-                         {"hot", "calls", "locks"})
+        self.assertEqual(cases & {"hot", "open", "calls", "watchers", "turns"},
+                         {"hot", "calls", "turns"})
 
     def test_a_run_that_is_repeated_for_the_page_has_the_same_cases_and_times(self):
-        whole, again, other = map(options.parse,
-                                  (["--save"], ["--save", "--runs=keys"], ["--runs=keys"]))
+        whole, again = map(options.parse, (["--save"], ["--save", "--runs=keys"]))
         self.assertEqual(vars(whole) | {"runs": ["keys"]}, vars(again))
-        self.assertEqual(("large" in again.cases, "large" in other.cases), (False, True))
-
-    def test_save_gives_each_of_its_runs_a_case(self):
-        parsed = options.parse(["--save"])
-        self.assertEqual([run for run in parsed.runs
-                          if run in CASES and set(CASES[run]).isdisjoint(parsed.cases)], [])
 
     def test_save_takes_three_rounds_and_no_fewer(self):
         self.assertEqual((options.parse([]).rounds, options.parse(["--save"]).rounds), (1, 3))
@@ -96,6 +90,15 @@ class TuningTest(FolderTest):
         self.assertEqual(writers.tune(session, kafka, Load()), KafkaTuning(linger_ms=2))
         self.assertEqual(writers.tune(session, kafka, Load(partitions=16)),
                          KafkaTuning(fetchers=4, producers=1, linger_ms=2))
+
+
+class ValuesTest(unittest.TestCase):
+    def test_events_differ_and_compress_like_real_ones(self):
+        events = list(values.events(100))
+        plain = "".join(events).encode()
+        self.assertEqual(len(set(events)), 100)
+        self.assertAlmostEqual(len(plain) / 100, 550, delta=25)
+        self.assertAlmostEqual(len(zlib.compress(plain)) / len(plain), 0.2, delta=0.05)
 
 
 class Sleepers(Cluster):

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 import backlogs
 import call_load
-import lead
+import libraries
 from far_clusters import Delays, far_clusters
 from key_cluster import FLAGS, Case, KeyCluster, run_cases
 from processes import Failure
@@ -49,11 +49,11 @@ def _near(case: Case) -> None:
 
 
 def _far(case: Case) -> None:
-    tools = case.session.place.folder
-    lead.build_go("tests/integration/harness/slow_link.go", tools / "slow_link")
+    libraries.build_slow_link(case.session)
+    delays = Delays(RTT_MS, 0, case.session.place.folder)
     with contextlib.ExitStack() as stack:
         _lone_calls([KeyCluster(case, stack.enter_context(cluster))
-                     for cluster in far_clusters(case.session, Delays(RTT_MS, 0, tools), FLAGS)
+                     for cluster in far_clusters(case.session, delays, FLAGS)
                      if cluster.name in case.systems], "far")
 
 

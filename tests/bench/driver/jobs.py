@@ -34,11 +34,6 @@ class Job:
     group: str = ""
     # The seconds between two commits of the group's position, or 0 for one after each batch.
     interval: float = 0
-    # Only Go has these: the seconds of a handler's call, the limit of its records, and how often
-    # it fails.
-    handling: float = 0
-    batch: int = 0
-    fail_every: int = 0
 
     def order(self, client: Process) -> None:
         client.say(json.dumps(asdict(self)))

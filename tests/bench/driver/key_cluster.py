@@ -1,8 +1,9 @@
 """The clusters of the runs that use tests/bench/keys_load."""
 
 import contextlib
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from pathlib import Path
 
 import clients
 import libraries
@@ -15,8 +16,8 @@ from session import Session
 LOOP_SECONDS_MAX = 3
 # The balancer would move leaders.
 FLAGS = ("--balance-after-ms=0",)
-# The ports of six clusters fit between each other.
-PORT_SHIFTS = (0, 3, 6, 30, 33, 36)
+# The ports of these clusters fit between each other.
+PORT_SHIFTS = (0, 3, 6, 30)
 
 
 class KeyCluster:
@@ -35,7 +36,7 @@ class KeyCluster:
         """Does nothing in etcd, where a topic is only a prefix."""
         if isinstance(self.cluster, Quorum):
             line += f" --tls-dir={self.cluster.folder}/pki/admin" * self.is_secure
-            clients.Bench(self.session).control(self.cluster, line)
+            clients.control(self.session, self.cluster, line)
 
     def create(self, topic: str, flags: str) -> None:
         self.control(f"topic create {topic} --replicas=3 {flags}")
@@ -44,11 +45,16 @@ class KeyCluster:
         if isinstance(self.cluster, SecureQuorum):
             self.cluster.grant(topic, others)
 
+    def program(self, name: str) -> Path:
+        """A side has its own library, and etcd has the program of this tree."""
+        side = "against" if self.cluster.name == "against" else "quorum"
+        return self.session.place.folder / f"{name}-{side}"
+
     def client(self, topic: str, verb: str, *numbers: float) -> Process:
         return self.cluster.spawn(verb, [
             "env", *self.environment,
             f"KEYS_LOAD_SECURE={self.cluster.folder if self.is_secure else ''}",
-            self.session.place.folder / "keys_load", "quorum" if self.is_quorum else "etcd",
+            self.program("keys_load"), "quorum" if self.is_quorum else "etcd",
             self.cluster.addresses(0), topic, verb, *numbers], True)
 
     def call(self, topic: str, verb: str, *numbers: float) -> Run:
@@ -58,17 +64,13 @@ class KeyCluster:
     def leader(self, topic: str) -> int:
         return int(self.call(topic, "leader")["node"])
 
-    def restart(self, node: int) -> None:
-        self.cluster.start(node)
-        self.cluster.await_ready(node)
-
     def note(self, kind: str, run: Run) -> None:
         self.case.note(self.cluster.name, kind, run)
 
-    def measure(self, kind: str, topic: str, verb: str, *numbers: float, **fields: int) -> None:
-        """Notes the result of a verb, with these fields. A failure loses no other figure."""
+    def measure(self, kind: str, topic: str, verb: str, *numbers: float) -> None:
+        """Notes the result of a verb. A failure loses no other figure."""
         with self.session.attempt(f"{self.row}, {kind}"):
-            self.note(kind, self.call(topic, verb, *numbers) | fields)
+            self.note(kind, self.call(topic, verb, *numbers))
 
 
 class Case:
@@ -80,7 +82,8 @@ class Case:
         # Further flags of quorumd for all clusters of the case, and the cores of their nodes.
         self.flags: Sequence[str] = ()
         self.cores: Sequence[int] = ()
-        self.systems = [side.name for side in self.sides] + ["etcd"] * ("etcd" in session.peers)
+        self.side_names = [side.name for side in self.sides]
+        self.systems = self.side_names + ["etcd"] * ("etcd" in session.peers)
 
     def row(self, system: str) -> str:
         return f"{self._run} {self.name} of {system}"
@@ -90,20 +93,19 @@ class Case:
                           f": {kind}")
 
     @contextlib.contextmanager
-    def started(self, system: str, *flags: str, port_shift: int = 0,
-                quorum: type[Quorum] = Quorum) -> Iterator[KeyCluster]:
-        """The system is a peer, the name of a side, or `secure`. The flags are for quorumd."""
+    def started(self, system: str, port_shift: int = 0) -> Iterator[KeyCluster]:
+        """The system is a peer, the name of a side, or `secure`."""
         session = self.session
         place = replace(session.place, base_port=session.place.base_port + port_shift)
         side = session.sides[system == "against"]
-        side = replace(side, flags=[*FLAGS, *self.flags, *flags, *side.flags])
+        side = replace(side, flags=[*FLAGS, *self.flags, *side.flags])
         cluster: Cluster
         if system in PEERS:
             cluster = PEERS[system](system, session.peers[system], place)
         elif system == "secure":
             cluster = SecureQuorum(side, place, session.options.quorumctl)
         else:
-            cluster = quorum(side, place)
+            cluster = Quorum(side, place)
         cluster.cores = self.cores
         with cluster:
             yield KeyCluster(self, cluster)
@@ -120,16 +122,9 @@ class Case:
                     one.create(topic, flags)
             yield clusters
 
-    def alone(self, systems: Iterable[str], work: Callable[[KeyCluster], None],
-              *flags: str) -> None:
-        """Starts one cluster at a time, for work that would disturb the next turn."""
-        for system in systems:
-            with self.session.attempt(self.row(system)), self.started(system, *flags) as one:
-                work(one)
-
 
 def run_cases(session: Session, run: str, cases: Mapping[str, Callable[[Case], None]]) -> None:
-    libraries.build_module("keys_load", session.place.folder / "keys_load")
+    libraries.build_for_sides(session, "keys_load")
     for name, work in cases.items():
         if name in session.options.cases:
             with session.attempt(f"{run}, {name}"):

@@ -54,6 +54,22 @@ def build_module(name: str, program: Path, tree: Path = Path()) -> Path:
     return program
 
 
+def build_for_sides(session: Session, name: str) -> None:
+    """Builds a Go module once for each side, as the program NAME-SIDE."""
+    for side in session.sides:
+        build_module(name, session.place.folder / f"{name}-{side.name}", tree_of(session, side))
+
+
+def build_file(source: str, program: Path) -> None:
+    """Builds a Go program of one file."""
+    _output(f"building {source}", "go", "build", "-C", "client/go", "-o", program,
+            Path.cwd() / source)
+
+
+def build_slow_link(session: Session) -> None:
+    build_file("tests/integration/harness/slow_link.go", session.place.folder / "slow_link")
+
+
 def command(session: Session, library: str, tree: Path, name: str) -> list[object]:
     """A program that serves jobs, and except for Python's blocking classes also loads
     (tests/bench/peers/go/loop/serve.go). Its further arguments are the nodes, and perhaps the size

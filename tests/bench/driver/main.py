@@ -9,28 +9,20 @@ import signal
 import subprocess
 import sys
 import time
-from dataclasses import replace
 from pathlib import Path
 
-import backups
 import chart
 import consumers
-import disks
 import far
 import followers
 import goodput
-import groups
-import history
 import instructions
 import keys
-import lead
 import leases
 import lock_turns
 import options as flags
-import outages
 import pages
 import producers
-import replays
 import report
 import results
 import runs
@@ -49,21 +41,16 @@ GENERATOR = "tests/bench/quorum_bench"
 RUNS = {
     "writers": writers.writers, "load": runs.loads, "pair": runs.pair, "kills": runs.kills,
     "many": runs.many, "instructions": instructions.instructions, "syncs": runs.syncs,
-    "relayed": runs.relayed, "lead": lead.lead, "producers": producers.producers,
-    "tables": lead.idle_tables, "overload": runs.overload, "far": far.far, "keys": keys.keys,
-    "replays": replays.replays, "backups": backups.backups, "leases": leases.leases,
-    "disks": disks.disks, "outages": outages.outages, "history": history.history,
+    "producers": producers.producers, "far": far.far, "keys": keys.keys, "leases": leases.leases,
     "consumers": consumers.consumers, "locks": lock_turns.locks, "goodput": goodput.goodput,
-    "streams": streams.streams, "groups": groups.groups, "tenants": tenants.tenants,
-    "followers": followers.followers, "libraries": width.run,
+    "streams": streams.streams, "tenants": tenants.tenants, "followers": followers.followers,
+    "libraries": width.run,
 }
-# The other runs have clients of their own, and libraries has both.
-GENERATOR_RUNS = {"writers", "load", "pair", "kills", "many", "instructions", "syncs", "relayed",
-                  "overload"}
+# The runs that need quorum_bench. The other runs have clients of their own.
+GENERATOR_RUNS = {"writers", "load", "pair", "kills", "many", "instructions", "syncs", "libraries"}
 # The runs that measure peers, with these peers.
-PEERS_OF = {"load": PEERS, "syncs": PEERS, "kills": PEERS, "lead": ("etcd",),
-            "writers": PEERS, "far": ("etcd", "nats"),
-            "keys": ("etcd",), "leases": ("etcd",), "outages": ("etcd",), "locks": ("etcd",),
+PEERS_OF = {"load": PEERS, "syncs": PEERS, "kills": PEERS, "writers": PEERS,
+            "far": ("etcd", "nats"), "keys": ("etcd",), "leases": ("etcd",), "locks": ("etcd",),
             "consumers": ("nats",), "streams": ("kafka",), "tenants": ("etcd",),
             "followers": ("etcd",), "goodput": ("etcd",), "libraries": ("etcd", "kafka")}
 
@@ -86,7 +73,7 @@ def _program(path: str, *folders: Path) -> Path:
 
 def _sides(options: argparse.Namespace) -> list[Programs]:
     """Builds the programs that are not given."""
-    unused = (GENERATOR_RUNS | {"libraries"}).isdisjoint(options.runs)
+    unused = GENERATOR_RUNS.isdisjoint(options.runs)
     if not options.bin:
         options.bin = Path("bazel-bin")
         _output("tools/dev/build.sh", "--config=release", "//service/server:quorumd",
@@ -94,23 +81,16 @@ def _sides(options: argparse.Namespace) -> list[Programs]:
     generator = options.generator or (Path(GENERATOR) if unused else
                                       _program(GENERATOR, options.bin, Path("bazel-bin")))
     quorumd = _program("service/server/quorumd", options.bin)
-    _output("tools/release/flavour.py", str(quorumd))
-    if not GENERATOR_RUNS.issuperset(options.runs):
-        options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)
-        _output("tools/release/flavour.py", str(options.quorumctl))
+    options.quorumctl = _program("client/quorumctl/quorumctl", options.bin)
+    for program in (quorumd, options.quorumctl):
+        _output("tools/release/flavour.py", program)
     sides = [Programs("quorum", quorumd, generator.resolve(), options.quorumd)]
-    folders = [options.bin]
     if options.against:
         folder = options.against
         if not os.path.isdir(folder):
             folder = _output("tools/dev/programs_of.sh", options.against)
-        folders.append(Path(folder))
         sides.append(Programs("against", _program("service/server/quorumd", Path(folder)),
                               (options.against_generator or generator).resolve()))
-    if ({"producers", "streams", "groups"} & set(options.runs)
-            or "keys" in options.runs and "cut" in options.cases):
-        sides = [replace(side, quorumctl=_program("client/quorumctl/quorumctl", folder))
-                 for side, folder in zip(sides, folders, strict=True)]
     return sides
 
 

@@ -12,25 +12,21 @@ from call_load import CALLS
 from cases import ALL_CASES, CASES, selected
 from clusters import OPEN_CALLS_MAX, Load
 from processes import Run
-from producer_cases import LIBRARIES, RTT_MS
-from troubles import TROUBLES
+from producer_cases import LIBRARIES
 from width import VERBS
 
 SYSTEMS = ("quorum", "etcd", "nats", "kafka", "floors")
-DEFAULT_RUNS = tuple(page_rows.RUNS)
-OTHER_RUNS = ("load", "syncs", "instructions", "lead", "tables", "relayed", "overload", "replays",
-              "backups", "disks", "outages", "history", "groups")
+# Each case of these runs has a row in docs/benchmarks.md. The other runs are for development.
+DEFAULT_RUNS = ("writers", "kills", "many", *CASES)
+OTHER_RUNS = ("load", "syncs", "instructions")
 CLIENTS = ("append", "producer", "batch", "idempotent")
 # Each saved figure is the median of at least so many rounds.
 SAVED_ROUNDS_MIN = 3
 # The value of each flag without and with --quick.
 DEFAULTS = {"seconds": (10, 1), "kafka_warmup": (150, 5), "kills": (0, 2),
-            "many": (10_000, 1000), "settle": (10, 2),
-            "backups": (1000, 100), "records": (1_000_000, 20_000),
-            "keys": (1_000_000, 20_000), "trouble_seconds": (600, 10),
-            "rtt_ms": ([2, RTT_MS], [RTT_MS])}
+            "many": (10_000, 1000), "settle": (10, 2), "records": (1_000_000, 20_000)}
 # The values that differ for the rows of the page.
-PAGE_DEFAULTS = {"seconds": 2, "kills": 3, "settle": 5, "records": 300_000, "rtt_ms": [RTT_MS]}
+PAGE_DEFAULTS = {"seconds": 2, "kills": 3, "settle": 5, "records": 300_000}
 EXAMPLES = """\
   ./dev bench --save                      measures and rewrites docs/benchmarks.md
   ./dev bench --quick                     short runs, whose figures are only rough
@@ -38,14 +34,12 @@ EXAMPLES = """\
                                           one load for two folders of programs, in turns
   ./dev bench --bin=NEW --against=OLD --runs=keys --cases=calls
                                           Put and Get, beside etcd and other programs
-  ./dev bench --runs=far --rounds=3 --seconds=2
-                                          with 2 and 60 ms between the nodes
   ./dev bench --results=FILE --runs=writers --systems=etcd
                                           measures some rows of FILE again
   ./dev bench --results=FILE --report     the report of FILE, without measuring
 
-With --save, or without --runs, only the cases of that page are measured, and the defaults are
---seconds=2 --kills=3 --settle=5 --records=300000 --rtt-ms=60.
+With --save, or without --runs, the defaults are --seconds=2 --kills=3 --settle=5
+--records=300000.
 
 Close other programs first. The report says how much CPU time they have used."""
 
@@ -83,11 +77,6 @@ def _shapes(text: str) -> list[tuple[int, int]]:
     # A transaction of etcd has at most 128 puts.
     return [(_whole(1, 10_000)(calls), _whole(1, 128)(records or "1"))
             for calls, _, records in parts]
-
-
-def _round_trips(text: str) -> list[int]:
-    # The timeouts of the systems and of their clients leave no room for more.
-    return list(dict.fromkeys(_whole(1, 200)(ms) for ms in text.split(",")))
 
 
 def _partition_counts(text: str) -> list[int]:
@@ -131,47 +120,24 @@ def _add_runs(add: Callable[..., object]) -> None:
     add("--shapes", type=_shapes, default="1,16,100,1000,1x100,16x100", metavar="LIST",
         help="OUTSTANDINGxRECORDS of the run load (default %(default)s)")
     add("--single", dest="shapes", action="store_const", const=[(1, 1)], help="--shapes=1x1")
-    add("--rtt-ms", type=_round_trips, metavar="LIST",
-        help="round-trip times between the nodes in far (default 2,60)")
-    add("--fsync-ms", type=_whole(0, 100), default=2, metavar="N",
-        help="added to each fsync in far (default %(default)s)")
     add("--cases", type=_names(ALL_CASES), default=[], metavar="LIST",
         help="parts of a run; by default all. "
              + "; ".join(f"{run}: {', '.join(own)}" for run, own in CASES.items()))
     add("--calls", type=_names(CALLS), default=",".join(CALLS), metavar="LIST",
         help="those of followers and goodput (default %(default)s)")
     add("--deadline", type=_seconds, default=2, metavar="S",
-        help="that of the calls of goodput, unless the disks are slow (default %(default)s)")
+        help="that of the calls of goodput (default %(default)s)")
     add("--libraries", type=_names(list(LIBRARIES)), default=",".join(LIBRARIES), metavar="LIST",
         help="those of producers and libraries, beside C++; without java, streams reads only in Go "
              "(default %(default)s)")
     add("--verbs", type=_names(list(VERBS)), default=",".join(VERBS), metavar="LIST",
         help="those of libraries (default %(default)s)")
     add("--records", type=_whole(10_000, 10**8), metavar="N",
-        help="the backlog of consumers, streams and groups; stuck also has ten times as many "
-             "(default 1000000)")
-    add("--troubles", type=_names(list(TROUBLES)), default=",".join(TROUBLES), metavar="LIST",
-        help="those of outages, which run at the same time (default %(default)s)")
-    add("--trouble-seconds", type=_seconds, metavar="S",
-        help="their time in all rounds together (default 600)")
-    add("--partitions", type=_whole(1, 9999), default=1000, metavar="N",
-        help="partitions of the cold start of replays, of many-partitions, and of the idle cases "
-        "of leases and history (default 1000)")
-    add("--keys", type=_whole(1000, 2_000_000), metavar="N",
-        help="keys of the Gets in keys, whose lists have a tenth, and of the "
-        "largest undo in history (default 1000000)")
-    add("--tails", type=_whole(1, 10_000), default=1000, metavar="N",
-        help="readers of replays (default 1000)")
-    add("--backups", type=_whole(100, 10**6), metavar="N",
-        help="runs of backup --into in backups (default 1000)")
+        help="the backlog of consumers and streams (default 1000000)")
     add("--kills", type=_whole(1, 999), metavar="N",
-        help="kills and freezes of a leader (default 5, and three times as many kills of Quorum's; "
-             "in keys 20, and half as many freezes), "
-             "or kills of a member (default 5)")
-    add("--many", type=_whole(1, 10_000), metavar="N",
-        help="partitions of many, idle shards of tables, watchers of "
-        "many-watchers, and keys that expire at once in leases; relayed has four fifths as many "
-        "tails (default 10000)")
+        help="kills and freezes of a leader (default 5, and three times as many kills of "
+             "Quorum's), or kills of a member (default --rounds)")
+    add("--many", type=_whole(1, 10_000), metavar="N", help="partitions of many (default 10000)")
     add("--settle", type=_seconds, metavar="S",
         help="scale of the pauses and of the idle times (default 10)")
 
@@ -187,10 +153,8 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     add("--generator", type=Path, metavar="FILE",
         help="quorum_bench (default: that of --bin, or else of bazel-bin)")
     add("--against", metavar="COMMIT|DIR",
-        help="another quorumd for writers, kills, many, overload, instructions, far, disks, keys, "
-        "leases, outages, followers, goodput, replays and --load. In locks, producers, streams, "
-        "groups and libraries, it gets the libraries of its commit, from 0.9.0 on. Its "
-        "figures are never saved")
+        help="another quorumd, which takes turns with this one. Except in writers and far, it gets "
+        "the libraries of its own commit. Its figures are never saved")
     add("--against-generator", type=Path, metavar="FILE",
         help="another quorum_bench for that side, to compare two clients")
     add("--quorumd", type=str.split, default=[], metavar="FLAGS",
@@ -198,7 +162,7 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     add("--dir", type=Path, default=Path(".quorum/bench"), metavar="DIR",
         help="folder for the data, on a real disk (default %(default)s)")
     add("--base-port", type=_whole(1024, 65_000), default=17300, metavar="P",
-        help="the first of 60 ports on 127.0.0.1, or of 300 for troubles (default 17300)")
+        help="the first of 60 ports on 127.0.0.1 (default 17300)")
     add("--results", type=Path, metavar="FILE",
         help="each result is appended here (default: a new file in --dir)")
     add("--report", action="store_true", help="only makes the report of --results")
@@ -225,7 +189,7 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     if is_page and not options.quick:
         defaults |= PAGE_DEFAULTS
     options.runs = ["pair"] if options.load else options.runs or DEFAULT_RUNS
-    options.cases = selected(options.cases, page_rows.RUNS if is_page else CASES)
+    options.cases = selected(options.cases)
     for name, value in defaults.items():
         if getattr(options, name) is None:
             setattr(options, name, value)

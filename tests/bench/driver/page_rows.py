@@ -1,12 +1,14 @@
 """The rows of docs/benchmarks.md and README.md, and the runs and cases that measure them."""
 
+from collections.abc import Sequence
 from dataclasses import asdict, dataclass, field, replace
 
 import followers
+import goodput
 import width
 from call_load import CALLS
 from clusters import Kafka, Load
-from keys import MANY_CALLERS, WATCHERS
+from keys import BACKUPS, CALLED_KEYS, MANY_CALLERS, WATCHERS
 from processes import Run
 from producer_cases import DEEP, LIBRARIES, RTT_MS
 from report_width import CPU
@@ -14,12 +16,6 @@ from tables import CLIENTS, RATE
 from tenants import PREFIX_ENTRIES
 from writers import BATCHES, CROWD, ONE, SPREAD
 
-RUNS = {"writers": (), "kills": (), "many": (), "producers": ("near-deep", "far-paced"),
-        "far": ("hot", "open", "traffic"), "keys": ("calls",), "leases": ("locks", "import"),
-        "consumers": ("takeover", "backlog"), "locks": ("turns",),
-        "goodput": ("fast-leader", "fast-disks"), "followers": tuple(followers.CASES),
-        "streams": ("events", "random", "event-bytes", "one-backlog", "wide-backlog"),
-        "tenants": ("control-plane", "prefixes"), "libraries": ("width",)}
 # Kafka's producer batches concurrent records. The other peers get a request for each.
 UNBATCHED, BATCHED = ("etcd", "nats"), ("kafka", Kafka.NO_FSYNC)
 ETCD, KAFKA, ALL = ("etcd",), ("kafka",), UNBATCHED + BATCHED
@@ -37,6 +33,11 @@ class Row:
     # Those that select the runs of the peers, if they differ.
     theirs: Run = field(default_factory=dict)
 
+    def select(self, runs: Sequence[Run], system: str) -> list[Run]:
+        wanted = self.theirs if self.theirs and system in ALL else self.ours
+        return [run for run in runs if run["system"] == system
+                and wanted.items() <= (run | run.get("load", {})).items()]
+
 
 def _under(load: Load) -> Run:
     return {"run": "writers"} | {name: n for name, n in asdict(load).items() if name != "client"}
@@ -52,17 +53,19 @@ def _writers(label: str, client: str, load: Load, peers: tuple[str, ...], *more:
 
 def _at_any_node(label: str, figure: str, kind: str, call: str, digits: int = 0) -> list[Row]:
     """The row of the leader, and that of a follower. CALL stands for the call's name."""
-    places = ([{"part": part, "call": call} for part in RUNS["goodput"]] if kind == "goodput" else
+    places = ([{"part": part, "call": call} for part in goodput.CASES] if kind == "goodput" else
               [{"run": f"{kind}_{call}_{place}"} for place in followers.PLACES])
     return [Row(label.replace("CALL", call.title()), figure, place,
                 () if call == "append" else ETCD, digits) for place in places]
 
 
-def _libraries(figure: str) -> list[Row]:
-    return [Row("", figure, {"run": f"{verb}_{size}", "library": library},
+def _libraries(figure: str, unit: str, digits: int) -> list[Row]:
+    return [Row(f"{name}, {label}, {width.SIZES[size]}, {unit}", figure,
+                {"run": f"{verb}_{size}", "library": library},
                 tuple(peer for peer, verbs in width.PEER_VERBS.items()
-                      if verb in verbs and (peer, library) in width.PEER_CLIENTS))
-            for library in width.LIBRARIES for verb in width.VERBS for size in width.sizes_of(verb)]
+                      if verb in verbs and (peer, library) in width.PEER_CLIENTS), digits)
+            for library, name in width.LIBRARIES.items() for verb, label in width.VERBS.items()
+            for size in width.sizes_of(verb)]
 
 
 _RATES = [row for call in CALLS for row in _at_any_node("CALLs/s", RATE, "busy", call)]
@@ -126,6 +129,12 @@ TABLES = {
         Row(f"Puts/s, {MANY_CALLERS} callers", RATE, {"run": f"put_{MANY_CALLERS}"}, ETCD),
         Row("Gets/s, 1 caller", RATE, {"run": "get_1"}, ETCD),
         Row(f"Gets/s, {MANY_CALLERS} callers", RATE, {"run": f"get_{MANY_CALLERS}"}, ETCD)],
+    "features": [
+        Row(f"a Put to its event, with {WATCHERS:,} watchers of distinct prefixes, p99 ms",
+            "p99_ms", {"run": "watch"}, ETCD, 1),
+        Row(f"Puts/s, {MANY_CALLERS} callers, with a full history", RATE, {"run": "history"}),
+        Row(f"`backup --into` of {CALLED_KEYS:,} keys, after {BACKUPS} earlier ones, ms", "ms",
+            {"run": "backup"})],
     "leases": [
         Row("one client that locks in a loop, ms per turn", "turn_ms", {"run": "lock_free"}, ETCD,
             1),
@@ -133,13 +142,13 @@ TABLES = {
             ETCD, 1),
         Row(f"renewals/s, {MANY_CALLERS} callers", RATE, {"run": "renewals"}, ETCD),
         Row("CPU µs of a renewal, 1 caller", "cpu_us", {"run": "renew"}, ETCD),
-        Row("renewal beside an import into another topic, p99 ms", "p99_ms", {"run": "import_0"},
+        Row("renewal beside an import into another topic, p99 ms", "p99_ms", {"run": "beside_import"},
             ETCD, 1),
         Row(f"renewal beside {WATCHERS:,} watchers of one busy key, p99 ms", "p99_ms",
-            {"run": f"broadcast_{WATCHERS}"}, ETCD, 1)],
+            {"run": "beside_broadcast"}, ETCD, 1)],
     "kills": _FAILOVERS,
     "far": [
-        *(Row(label, name, {"case": case, "rtt_ms": RTT_MS},
+        *(Row(label, name, {"case": case},
               ETCD if case == "traffic" else UNBATCHED, digits)
           for label, case, name, digits in (
               ("Append on one partition, p50 ms", "hot", "p50_ms", 1),
@@ -163,7 +172,10 @@ TABLES = {
     "headline": [*_RATES, *(row for call in ("put", "get") for row in _at_any_node(
         "timely CALLs in an overload, share of the usual rate", "timely_share", "goodput", call,
         2))],
-    "library_cpu": _libraries(CPU), "library_rates": _libraries(RATE),
+    "kv_pause": [Row(f"{name}, longest call when the leader freezes, ms", "longest_ms",
+                     {"run": "pause", "library": library})
+                 for library, name in width.LIBRARIES.items()],
+    "library_cpu": _libraries(CPU, "CPU µs", 2), "library_rates": _libraries(RATE, "records/s", 0),
     "idle": [
         Row("{partitions:,} idle partitions, % of a core per node", "percent", {"run": "many"},
             digits=1),

@@ -22,31 +22,25 @@ _SELECTION = r" --(against|runs|cases|systems|writers-on|libraries|verbs|calls)[
 _SECTION = re.compile(rf"(?s)(<!-- measured: (\w+) -->)(?:(?!<!-- measured: ).)*?{END}")
 
 
-def _group(runs: Sequence[Run], row: Row, system: str) -> list[Run]:
-    wanted = row.ours if system == "quorum" else row.theirs or row.ours
-    return [run for run in runs if run["system"] == system
-            and wanted.items() <= (run | run.get("load", {})).items()]
-
-
 def _gaps(runs: Sequence[Run], names: Iterable[str]) -> Iterator[str]:
     for name in names:
         for row in TABLES[name]:
             for system in ("quorum", *row.peers):
-                if (count := len(_group(runs, row, system))) < SAVED_ROUNDS_MIN:
+                if (count := len(row.select(runs, system))) < SAVED_ROUNDS_MIN:
                     yield (f"{name}: {NAMES[system]} has {count} of {SAVED_ROUNDS_MIN} rounds for "
                            f"{row.ours}")
 
 
 def _rivals(runs: Sequence[Run], row: Row) -> dict[str, float]:
     """The figures of the peers that also fsync."""
-    return {peer: median(_group(runs, row, peer), row.figure) for peer in row.peers
+    return {peer: median(row.select(runs, peer), row.figure) for peer in row.peers
             if peer in PEERS and _cell(runs, row, peer) != "-"}
 
 
 def _cell(runs: Sequence[Run], row: Row, system: str) -> str:
     if system not in ("quorum", *row.peers):
         return "-"
-    group = _group(runs, row, system)
+    group = row.select(runs, system)
     text = cell(group, row.figure, row.digits)
     if system != "quorum" or text == "-":
         return text
@@ -55,7 +49,7 @@ def _cell(runs: Sequence[Run], row: Row, system: str) -> str:
 
 def _table(runs: Sequence[Run], name: str) -> list[str]:
     def label(row: Row) -> str:
-        return row.label.format_map(_group(runs, row, "quorum")[0])
+        return row.label.format_map(row.select(runs, "quorum")[0])
 
     rows = TABLES[name]
     if name in BY_CLIENT:
@@ -119,7 +113,7 @@ def _replace(page: str, sections: dict[str, list[str]]) -> str:
 
 def _note(runs: Sequence[Run], rows: Sequence[Row]) -> list[str]:
     used = [run for row in rows for system in ("quorum", *row.peers)
-            for run in _group(runs, row, system)]
+            for run in row.select(runs, system)]
     machines = {run["facts"]["machine"] for run in used}
     builds = dict.fromkeys((NAMES[run["system"]], run["facts"]["versions"][
         run["system"].removesuffix("-no-fsync")]) for run in used)

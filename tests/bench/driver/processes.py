@@ -109,11 +109,6 @@ def _fields(path: Path) -> dict[str, int]:
     return {words[0][:-1]: int(words[1]) for words in lines if words[1:] and words[1].isdigit()}
 
 
-def read_bytes(pid: int) -> int:
-    """The bytes that a process has read from a disk, and not from the page cache."""
-    return _fields(Path(f"/proc/{pid}/io"))["read_bytes"]
-
-
 def written_bytes(pid: int) -> int:
     """The bytes that a process has made the kernel write to a disk."""
     return _fields(Path(f"/proc/{pid}/io"))["write_bytes"]
@@ -122,14 +117,6 @@ def written_bytes(pid: int) -> int:
 def sent_bytes(pid: int) -> int:
     """The bytes that a process has passed to write(2), also for sockets."""
     return _fields(Path(f"/proc/{pid}/io"))["wchar"]
-
-
-def rss_bytes(pid: int) -> int:
-    return _fields(Path(f"/proc/{pid}/status")).get("VmRSS", 0) * 1024
-
-
-def peak_bytes(pid: int) -> int:
-    return _fields(Path(f"/proc/{pid}/status")).get("VmHWM", 0) * 1024
 
 
 def _compiling_seconds(task: Path) -> float:

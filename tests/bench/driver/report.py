@@ -3,19 +3,8 @@
 import textwrap
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from functools import partial
 
-import report_consumers
-import report_disk
-import report_far
-import report_goodput
-import report_history
-import report_keys
-import report_log
-import report_producers
-import report_ratios
-import report_width
-from cases import CASES
+from page_rows import ALL, BY_PLACE, TABLES, Row
 from processes import Run
 from tables import (
     NAMES,
@@ -25,7 +14,7 @@ from tables import (
     median,
     number,
     of_kind,
-    part,
+    player,
     spread,
     table,
 )
@@ -106,45 +95,44 @@ def _syncs(runs: Sequence[Run]) -> list[str]:
         for who, (run, *_) in by_player(runs).items()))
 
 
-_COMPARED = [*CASES["keys"], *CASES["leases"], *CASES["outages"], *CASES["locks"], "owner",
-             "traffic"]
-# The name of each section, its title, its parts, and the function for its lines.
-SECTIONS: list[tuple[str, str, str, Callable[[Sequence[Run]], Iterable[str]]]] = [
-    ("pair", "The load", "pair", _pair),
-    ("writers", "Writers", "writers", report_log.writers),
-    ("method", "Method of the writers", "writers", report_log.method),
-    ("ratios", "Ratios", "writers", report_log.ratios),
-    ("load", "Throughput and latency", "load", _throughput),
-    ("kills", "Failover", "kills", report_log.kills),
-    ("far", "Zones and regions", "far", report_far.lines),
-    ("costs", "Costs", "many tables relayed overload", report_log.costs),
-    ("comparison", "Comparison", " ".join(_COMPARED), report_keys.comparison),
-    ("disks", "Slow and full disks", "disks", report_disk.disks),
-    ("replays", "Replays from disk", "replays", report_disk.replays),
-    ("backups", "Frequent backups", "backups", report_disk.backups),
-    ("history", "History", "history-calls history-idle history-watcher", report_history.costs),
-    ("undo", "Undo", "undo", report_history.undo),
-    ("followers", "Leaders and followers", " ".join(CASES["followers"]),
-     partial(report_ratios.lines, report_ratios.FOLLOWERS)),
-    ("goodput", "Overload", " ".join(CASES["goodput"]), report_goodput.lines),
-    ("renewals", "Renewals beside a flood", "renewals",
-     partial(report_ratios.lines, report_ratios.RENEWALS)),
-    ("producers", "Producers", " ".join(CASES["producers"]), report_producers.lines),
-    ("gains", "Ratios of the producers", " ".join(CASES["producers"]), report_producers.ratios),
-    ("libraries", "Libraries", "width", report_width.lines),
-    ("library-ratios", "Ratios of the libraries", " ".join(CASES["libraries"]),
-     partial(report_ratios.lines, report_width.RATIOS)),
-    ("consumers", "Consumers", " ".join(CASES["consumers"]), report_consumers.lines),
-    ("streams", "Events and backlogs", " ".join(CASES["streams"]),
-     partial(report_ratios.lines, report_ratios.STREAMS)),
-    ("kafka", "Kafka's producer", "events random event-bytes", report_ratios.kafka),
-    ("groups", "Consumer groups", " ".join(CASES["groups"]),
-     partial(report_ratios.lines, report_ratios.GROUPS)),
-    ("tenants", "A control plane", " ".join(CASES["tenants"]),
-     partial(report_ratios.lines, report_ratios.TENANTS + report_ratios.PREFIXES)),
-    ("instructions", "Instructions of an append", "instructions", _instructions),
-    ("syncs", "Syncs before the answer", "syncs", _syncs),
-]
+def _cpu(runs: Sequence[Run]) -> str:
+    """The microseconds of a record, in all nodes and in the client."""
+    if not runs or not all(run.get("records") and "client_cpu_share" in run for run in runs):
+        return "-"
+    clients = [{"us": 1e6 * run["client_cpu_share"] * run["seconds"] / run["records"]}
+               for run in runs]
+    return f"{median(runs, 'record_cpu_us'):.0f}; {median(clients, 'us'):.0f}"
+
+
+def _comparison(name: str, runs: Sequence[Run]) -> list[str]:
+    """A table of the page, with the range of each figure, and Quorum's ratio to each other system.
+    It has only the rows that were measured."""
+    rows = TABLES[name]
+    others = {system: player(found[0] | {"load": {}}) for system in ("against", *ALL)
+              if (found := [run for row in rows for run in row.select(runs, system)])}
+
+    def cells(index: int, row: Row) -> Iterator[list[str]]:
+        ours, *theirs = (row.select(runs, system) for system in ("quorum", *others))
+        if not (first := next(filter(None, (ours, *theirs)), None)):
+            return
+        place = (", leader", ", follower")[index % 2] if name in BY_PLACE else ""
+        bases = (median(group, row.figure) if ours and group else 0 for group in theirs)
+        yield [row.label.format_map(first[0]) + place,
+               *(spread(group, row.figure, row.digits) if group else "-"
+                 for group in (ours, *theirs)),
+               *(number(median(ours, row.figure) / base if base else None, 2) for base in bases),
+               _cpu(ours)]
+
+    return table(["", "Quorum", *others.values(), *(f"/ {one}" for one in others.values()),
+                  "CPU µs: nodes; client"],
+                 (line for index, row in enumerate(rows) for line in cells(index, row)))
+
+
+# The runs that have no table on the page, each with its title and the function for its lines.
+SECTIONS: dict[str, tuple[str, Callable[[Sequence[Run]], Iterable[str]]]] = {
+    "pair": ("The load", _pair), "load": ("Throughput and latency", _throughput),
+    "instructions": ("Instructions of an append", _instructions),
+    "syncs": ("Syncs before the answer", _syncs)}
 
 
 def _origin(runs: Sequence[Run]) -> Iterator[str]:
@@ -187,11 +175,12 @@ def _paragraph(sentences: Iterable[str]) -> str:
 
 
 def sections(runs: Sequence[Run]) -> list[Section]:
-    found = []
-    for name, title, parts, make_lines in SECTIONS:
-        own = [run for run in runs if part(run) in parts.split()]
-        if own and (lines := list(make_lines(own))):
-            found.append(Section(name, title, "\n".join(lines).strip()))
+    found = [Section(name, title, "\n".join(make_lines(own)).strip())
+             for name, (title, make_lines) in SECTIONS.items()
+             if (own := [run for run in runs if run["row"].split()[0] == name])]
+    # The headline repeats rows of other tables.
+    found += [Section(name, name, "\n".join(lines)) for name in TABLES
+              if name != "headline" and (lines := _comparison(name, runs))]
     if runs:
         found.append(Section("origin", "Command and hardware", _paragraph(_origin(runs))))
     return found

@@ -1,11 +1,10 @@
-"""The tables of the run `libraries`."""
+"""The page's tables that have a row for each library, and a column for each verb."""
 
 from collections.abc import Iterator, Sequence
 
 from processes import Run
-from report_ratios import Ratio
 from tables import RATE, median, number, of_kind, table
-from width import LIBRARIES, PEER_CLIENTS, PEER_VERBS, SIZES, VERBS, sizes_of
+from width import LIBRARIES, PEER_CLIENTS, VERBS, sizes_of
 
 CPU = "own_cpu_us"
 
@@ -34,27 +33,3 @@ def matrix(runs: Sequence[Run], figure: str) -> list[str]:
                  ([name, *(cell(verb, system, library) for verb in VERBS)]
                   for name, system, library in _clients()
                   if any((run["system"], run.get("library")) == (system, library) for run in runs)))
-
-
-def lines(runs: Sequence[Run]) -> list[str]:
-    return [*matrix(runs, CPU), "", *matrix(runs, RATE)]
-
-
-def _ratios() -> Iterator[Ratio]:
-    for library, name in LIBRARIES.items():
-        for verb, label in VERBS.items():
-            peers = [peer for peer, verbs in PEER_VERBS.items()
-                     if verb in verbs and (peer, library) in PEER_CLIENTS]
-            for size in sizes_of(verb):
-                for system in ("against", *peers):
-                    yield Ratio(f"{name}, {label}, {SIZES[size]}: CPU µs", "width",
-                                f"{verb}_{size}", CPU, 2, system, library=library)
-                yield Ratio("… records/s", "width", f"{verb}_{size}", library=library)
-            if verb in ("get", "put"):
-                yield Ratio(f"{name}, {label}: share that a node forwards", "width", f"{verb}_100",
-                            "forwarded", 2, library=library)
-        yield Ratio(f"{name}: longest call of KV when the leader freezes, ms", "kv-pause", "pause",
-                    "longest_ms", library=library)
-
-
-RATIOS = list(_ratios())

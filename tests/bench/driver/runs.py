@@ -8,16 +8,14 @@ import signal
 import statistics
 import time
 from collections.abc import Iterator
-from dataclasses import replace
 
-from clusters import NODES, OPEN_CALLS_MAX, Cluster, Echo, Kafka, Load, Nats, Quorum
+from clusters import NODES, Cluster, Echo, Kafka, Load, Nats, Quorum
 from processes import Failure, Run
 from session import Session
 
 SYNC_DELAY_MS = 100
 # The default of quorumd.
 SILENCE_TIMEOUT_MS = 750
-MEMORY_MAX_MIB = 96
 
 
 def _loads(session: Session, cluster: Cluster, client: str) -> None:
@@ -94,17 +92,6 @@ def pair(session: Session) -> None:
                 session.measure("pair", cluster, load, warmup=1 if load.partitions > 1 else 0)
 
 
-def relayed(session: Session) -> None:
-    """The appends go to three partitions, so that each node leads one. Four seconds have the 1,000
-    calls that a p99 needs."""
-    options = session.options
-    for side in session.turns(session.sides[:1]):
-        with Quorum(side, session.place) as cluster:
-            session.note("relayed", "quorum", cluster.run(
-                "relayed", tails=options.many * 4 // 5, partitions=3, outstanding=OPEN_CALLS_MAX,
-                rate=300, seconds=min(4, options.settle)))
-
-
 def _kill_leader(session: Session, cluster: Cluster, row: str, timeout_ms: int, frozen: bool,
                  **flags: object) -> None:
     """Kills or freezes the leader, and starts it again."""
@@ -122,7 +109,8 @@ def _kill_leader(session: Session, cluster: Cluster, row: str, timeout_ms: int, 
 def kills(session: Session) -> None:
     """A frozen process closes no connection, like a machine that has lost its power."""
     count = session.options.kills or 5
-    # Each freeze has a new cluster, for the reason in outages.py.
+    # Each freeze has a new cluster, because a node that has suspected a peer suspects no other
+    # for a while.
     for cluster in _sides(session, count) if "quorum" in session.options.systems else ():
         with session.attempt("freezes"), cluster:
             _kill_leader(session, cluster, "kills", SILENCE_TIMEOUT_MS, True, topic="killed")
@@ -140,17 +128,6 @@ def kills(session: Session) -> None:
         with session.attempt(row := f"kills of {peer.name}"), peer:
             for frozen in (False, True):
                 fail(peer, row, count, frozen, peer.timeout_ms, system=peer.name)
-
-
-def overload(session: Session) -> None:
-    """The open appends hold more bytes than a node may use. Refused ones are repeated at once."""
-    facts = {"run": "overload", "outstanding": 400, "limit_mib": MEMORY_MAX_MIB}
-    for side in session.turns(session.sides):
-        limited = replace(side, flags=[*side.flags, f"--memory-max={MEMORY_MAX_MIB << 20}"])
-        with session.attempt("overload"), Quorum(limited, session.place) as cluster:
-            run = cluster.run("load", outstanding=facts["outstanding"], value_bytes=10**6,
-                              errors_max=10**9, seconds=max(2, session.options.settle / 2))
-            session.note("overload", cluster.name, run | facts, f": {run['peak_mib']:.0f} MiB")
 
 
 def idle_costs(run: Run) -> Run:

@@ -1,4 +1,4 @@
-"""The clusters of the cases `tls` and `prefixes`, with TLS, JWTs and grants."""
+"""The clusters of the case `prefixes`, with TLS, JWTs and grants."""
 
 import base64
 import json
@@ -11,9 +11,6 @@ from pathlib import Path
 from clusters import NODES, Place, Programs, Quorum
 from processes import Failure
 
-GRANTS = 10_000
-# Those that SecureQuorum.grant adds.
-OWN_GRANTS = 3
 ISSUER = "https://issuer.test"
 AUDIENCE = "quorum"
 
@@ -28,12 +25,6 @@ def _run(*command: object, stdin: bytes = b"") -> bytes:
 
 def _base64url(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
-
-
-def full_table() -> list[dict[str, str]]:
-    """Half of these grants are the client's own, so that both look-ups have a choice."""
-    return [{"principal": "jwt:bench" if n % 2 else f"jwt:team-{n}-*", "role": "write",
-             "topic": f"team-{n}-*"} for n in range(GRANTS - OWN_GRANTS)]
 
 
 class SecureQuorum(Quorum):

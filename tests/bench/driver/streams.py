@@ -4,40 +4,31 @@ backlog, beside Kafka.
 Each turn of a write has a new cluster, because a heavy load leaves work behind.
 """
 
-import contextlib
 import itertools
 import os
-import time
-from collections.abc import Callable, Iterator
-from dataclasses import asdict, replace
+from collections.abc import Callable
+from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 
 import backlogs
-import lead
 import libraries
 import values
 import writers
 from backlogs import VALUE_BYTES, Backlog
 from clients import checked
-from clusters import NODES, Cluster, Kafka, Load, Programs
-from far_clusters import Delays, FarQuorum, NarrowQuorum
+from clusters import NODES, Cluster, Kafka, Load
 from jobs import Job
-from key_cluster import Case, KeyCluster, run_cases
-from keys import MANY_CALLERS
+from key_cluster import Case, run_cases
 from processes import Run, written_bytes
-from producer_cases import RTT_MS
 from session import Session
 
 DEEP = Load(outstanding=128, records=100)
-NARROW_MBIT = 100
 PARTITIONS = 12
 INTERVAL_SECONDS = 1
 CODECS = ("lz4", "zstd")
 # Longer, it would only fill the disk.
 KAFKA_WARMUP_MAX = 60
-# quorumctl reads this share of --records, because it starts a command for each batch.
-CAT_SHARE = 0.3
 
 
 def _events(session: Session) -> Path:
@@ -50,47 +41,14 @@ def _compressed(work: Callable[[Case], None], case: Case) -> None:
     work(case)
 
 
-def _with_flags(case: Case, side: Programs) -> Programs:
-    return replace(side, flags=[*case.flags, *side.flags])
-
-
-def _rate(load: Load, has_events: bool, case: Case) -> None:
+def _rate(has_events: bool, case: Case) -> None:
     session = case.session
     for side in session.turns(case.sides):
         with session.attempt(case.row(side.name)), case.started(side.name) as one:
             backlogs.create(one, "t")
             one.note("write", backlogs.append(
-                one.cluster, _events(session) if has_events else VALUE_BYTES, load,
+                one.cluster, _events(session) if has_events else VALUE_BYTES, DEEP,
                 writers.WARMUP_SECONDS, session.options.seconds))
-
-
-def _puts(case: Case) -> None:
-    for side in case.session.turns(case.sides):
-        with case.started(side.name) as one:
-            one.create("t", "--keys")
-            one.measure("write", "t", "put", 10_000, MANY_CALLERS, one.seconds)
-
-
-@contextlib.contextmanager
-def _linked(case: Case, cluster: FarQuorum, rtt_ms: int) -> Iterator[None]:
-    cluster.delays = Delays(rtt_ms, 0, case.session.place.folder)
-    with cluster:
-        backlogs.create(KeyCluster(case, cluster), "t")
-        yield
-
-
-def _far_events(case: Case) -> None:
-    """The followers share the leader's bandwidth."""
-    session = case.session
-    for side in session.turns(case.sides):
-        cluster = NarrowQuorum(session, _with_flags(case, side), session.place)
-        with _linked(case, cluster, RTT_MS):
-            cluster.proxy.bytes_per_second = NARROW_MBIT * 1e6 / 8
-            # Plain batches take over a second to commit, and end in waves.
-            began, sent = time.monotonic(), cluster.link_bytes()
-            run = backlogs.append(cluster, _events(session), DEEP, 2.5, 2 * session.options.seconds)
-            run["link_mbit"] = (cluster.link_bytes() - sent) * 8e-6 / (time.monotonic() - began)
-            case.note(side.name, "write", run)
 
 
 def _written(cluster: Cluster) -> int:
@@ -104,11 +62,12 @@ def _size(folder: Path, *suffixes: str) -> int:
 def _event_bytes(case: Case) -> None:
     session = case.session
     for side in session.turns(case.sides, min(3, session.options.rounds)):
-        cluster = FarQuorum(session, _with_flags(case, side), session.place)
-        with _linked(case, cluster, 0):
-            written, sent = _written(cluster), cluster.link_bytes()
+        with case.started(side.name) as one:
+            cluster = one.cluster
+            backlogs.create(one, "t")
+            written = _written(cluster)
             records = backlogs.fill(cluster, _events(session), session.options.records // 2)
-            written, sent = _written(cluster) - written, cluster.link_bytes() - sent
+            written = _written(cluster) - written
             # A start moves the records that were only in the WAL into their final files.
             for node in NODES:
                 cluster.start(node)
@@ -116,44 +75,25 @@ def _event_bytes(case: Case) -> None:
                 cluster.await_ready(node)
             case.note(side.name, "bytes", {
                 "disk": _size(cluster.folder / "quorum1", ".sst", ".blob") / records,
-                "written": (written + _written(cluster)) / records, "sent": sent / records})
-
-
-def _read(case: Case, sides: list[Backlog], readers: dict[str, Callable[[Backlog], Run]]) -> None:
-    """The other side reads only without an interval, which is the base of both ratios."""
-    players = [(kind, backlog) for kind in readers for backlog in sides
-               if backlog.side.name == "quorum" or not kind.endswith("interval")]
-    for kind, backlog in case.session.turns(players):
-        with case.session.attempt(f"{backlog.one.row}, {kind}"):
-            backlog.one.note(kind, readers[kind](backlog))
-
-
-def _event_backlog(case: Case) -> None:
-    with backlogs.filled(case, _events(case.session), case.session.options.records) as sides:
-        _read(case, sides, {"tail": Backlog.tail})
+                "written": (written + _written(cluster)) / records})
 
 
 def _backlog(partitions: int, case: Case) -> None:
     session = case.session
     readers: dict[str, Callable[[Backlog], Run]] = {
-        "tail": Backlog.tail, "go": Backlog.go,
-        "go_interval": lambda backlog: backlog.go(interval=INTERVAL_SECONDS)}
-    with backlogs.filled(case, VALUE_BYTES, session.options.records, partitions) as sides:
+        "tail": Backlog.tail, "go": lambda backlog: backlog.go(0),
+        "go_interval": lambda backlog: backlog.go(INTERVAL_SECONDS)}
+    with backlogs.filled(case, session.options.records, partitions) as sides:
         for backlog in sides if "java" in session.options.libraries else ():
             backlog.start_java(libraries.command(
                 session, "java", libraries.tree_of(session, backlog.side), backlog.side.name))
             # These reads compile its code.
             for _ in range(1 if session.options.quick else 2):
                 backlog.java(0)
-            readers |= {"java": lambda backlog: backlog.java(0),
-                        "java_interval": lambda backlog: backlog.java(INTERVAL_SECONDS)}
-        _read(case, sides, readers)
-
-
-def _cat(case: Case) -> None:
-    records = round(CAT_SHARE * case.session.options.records)
-    with backlogs.filled(case, VALUE_BYTES, records, PARTITIONS) as sides:
-        _read(case, sides, {"cat": lambda backlog: backlog.cat(VALUE_BYTES)})
+            readers["java_interval"] = lambda backlog: backlog.java(INTERVAL_SECONDS)
+        for kind, backlog in session.turns(list(itertools.product(readers, sides))):
+            with session.attempt(f"{backlog.one.row}, {kind}"):
+                backlog.one.note(kind, readers[kind](backlog))
 
 
 def _kafka_rate(kafka: Kafka, codecs: dict[str, str], case: Case) -> None:
@@ -218,19 +158,14 @@ def _kafka(session: Session) -> None:
 
 
 CASES: dict[str, Callable[[Case], None]] = {
-    "lone-appends": partial(_rate, Load(), False), "puts": _puts,
-    "events": partial(_compressed, partial(_rate, DEEP, True)),
-    "random": partial(_rate, DEEP, False), "far-events": partial(_compressed, _far_events),
+    "events": partial(_compressed, partial(_rate, True)), "random": partial(_rate, False),
     "event-bytes": partial(_compressed, _event_bytes),
-    "event-backlog": partial(_compressed, _event_backlog),
-    "one-backlog": partial(_backlog, 1), "wide-backlog": partial(_backlog, PARTITIONS),
-    "cat": _cat}
+    "one-backlog": partial(_backlog, 1), "wide-backlog": partial(_backlog, PARTITIONS)}
 
 
 def streams(session: Session) -> None:
     values.write_events(session.place.folder)
     if "quorum" in session.options.systems:
-        lead.build_go("tests/integration/harness/slow_link.go", session.place.folder / "slow_link")
         backlogs.build(session)
         run_cases(session, "streams", CASES)
     if "kafka" in session.peers:

@@ -1,6 +1,5 @@
 """Selects runs, and writes their figures as text."""
 
-import math
 import statistics
 from collections.abc import Iterable, Sequence
 
@@ -16,11 +15,6 @@ P99_SAMPLES_MIN = 1000
 RATE = "records_per_second"
 
 
-def part(run: Run) -> str:
-    """The smallest unit that can be measured and saved alone: a run, or one of its cases."""
-    return str(run.get("part") or run["row"].split()[0])
-
-
 def of_kind(runs: Iterable[Run], kind: str, **wanted: object) -> list[Run]:
     """A name in `wanted` is that of a field of the run, or of its load."""
     return [run for run in runs if run["run"] == kind
@@ -34,7 +28,6 @@ def figure(run: Run, name: str) -> float:
     calls, records = run["calls"] / run["seconds"], run["records"] / run["seconds"]
     return float({
         "records_per_second": records,
-        "ms_per_call": 1000 / calls,
         "cpu_us": sum(run["cpu_share_by_node"]) / calls * 1e6,
         "record_cpu_us": sum(run["cpu_share_by_node"]) / records * 1e6,
         "client_cpu_us": run["client_cpu_share"] / calls * 1e6,
@@ -48,12 +41,12 @@ def median(runs: Sequence[Run], name: str) -> float:
 
 
 def number(value: float | None, digits: int) -> str:
-    return "-" if value is None else "no end" if math.isinf(value) else f"{value:,.{digits}f}"
+    return "-" if value is None else f"{value:,.{digits}f}"
 
 
 def marked(ours: float | None, peers: Iterable[float | None], name: str, digits: int) -> str:
     """Quorum's figure, in bold if a peer has a better one. Rates and shares should be high."""
-    sign = -1 if name.endswith(("per_second", "least_share", "sustained", "timely_share")) else 1
+    sign = -1 if name.endswith(("per_second", "sustained", "timely_share")) else 1
     lost = ours is not None and any(
         peer is not None and sign * round(peer, digits) < sign * round(ours, digits)
         for peer in peers)

@@ -15,15 +15,12 @@ SHARDED = (f"--partitions={PARTITIONS} --config=cleanup.policy=compact "
 
 
 def _control_plane(case: Case) -> None:
-    """--against is left out, because its nodes may lack the prefix partitioner."""
     session = case.session
-    with case.side_by_side(*(name for name in case.systems if name != "against")) as clusters:
+    with case.side_by_side() as clusters:
         for one in clusters:
             backlogs.create(one, "t", SHARDED)
-            backlogs.create(one, "t-single", "--keys")
-            for topic in ("t", "t-single")[:1 + one.is_quorum]:
-                one.call(topic, "tenant-fill", TENANTS)
-        for kind in ("list", "writes", "status"):
+            one.call("t", "tenant-fill", TENANTS)
+        for kind in ("writes", "status"):
             players = [one for one in clusters if one.is_quorum or kind == "status"]
             for one in session.turns(players):
                 one.measure(kind, "t", f"tenant-{kind}", TENANTS, one.seconds)

@@ -1,6 +1,5 @@
 """The values that the driver makes. None of them repeats, so no codec gains by repetition alone."""
 
-import base64
 import json
 import random
 import uuid
@@ -46,10 +45,3 @@ def write_events(folder: Path) -> Path:
     file = folder / "events"
     file.write_text("\n".join(events(EVENTS)))
     return file
-
-
-def json_lines(keys: int, value_bytes: int) -> Iterator[str]:
-    """Yields the input of quorumctl for so many keys with random values."""
-    for number in range(keys):
-        value = base64.b64encode(random.randbytes(value_bytes)).decode()
-        yield f'{{"keyText":"k/{number:07}","value":"{value}"}}\n'

@@ -5,7 +5,6 @@ import contextlib
 import itertools
 import os
 import random
-import re
 import signal
 import time
 from collections.abc import Iterator, Sequence
@@ -13,7 +12,7 @@ from dataclasses import dataclass, field, replace
 
 import backlogs
 import libraries
-from clusters import NODES, Cluster, Kafka
+from clusters import NODES, Kafka
 from jobs import Job
 from key_cluster import PORT_SHIFTS, Case, KeyCluster, run_cases
 from processes import Process, Run
@@ -39,8 +38,6 @@ QUICK_SCALE = 50
 TURN_SHARE, TURN_BYTES_MAX = 0.25, 20_000_000
 # These turns size the job, and let a JVM compile its code.
 WARM_TURNS, JAVA_WARM_TURNS = 2, 6
-_FORWARDED = re.compile(r'(?m)^quorum_call_duration_seconds_count\{[^}]*"quorum\.v1\.'
-                        r'(?:KeyService/(?:Get|Put|Txn)|CommitService/Commit)"[^}]*\} (\S+)')
 
 
 def verbs_of(system: str) -> Sequence[str]:
@@ -83,11 +80,7 @@ class Player:
         if job.verb == "group":
             job = replace(job, group=f"group-{self.library}-{next(self._groups)}")
             self.one.create(job.group, backlogs.GROUP_FLAGS)
-        if not self.one.is_quorum or job.verb not in ("get", "put"):
-            return job.run(self.process)
-        before = _calls_at_followers(self.one.cluster)
-        run = job.run(self.process)
-        return run | {"forwarded": (_calls_at_followers(self.one.cluster) - before) / job.count}
+        return job.run(self.process)
 
     def warm_up(self, job: Job) -> Job:
         """Returns the job in the size of a turn. A backlog has its own."""
@@ -101,12 +94,6 @@ class Player:
             if not is_backlog:
                 job = replace(job, count=min(max(count, least), TURN_BYTES_MAX // job.bytes))
         return job
-
-
-def _calls_at_followers(cluster: Cluster) -> float:
-    """Node 1 leads."""
-    return sum(float(count) for node in NODES[1:]
-               for count in _FORWARDED.findall(cluster.page(node, "/metrics")))
 
 
 def _players(one: KeyCluster, commands: dict[str, list[object]]) -> dict[str, Player]:
@@ -207,10 +194,11 @@ def _pause(one: KeyCluster, commands: dict[str, list[object]]) -> None:
 
 
 def _pauses(case: Case) -> None:
-    """Each outage has a new cluster, as in the run `outages`."""
+    """Each outage has a new cluster, as in the run `kills`."""
     commands = _commands(case)
-    case.alone(case.session.turns(list(commands)),
-               lambda one: _pause(one, commands[one.cluster.name]))
+    for side in case.session.turns(case.side_names):
+        with case.session.attempt(case.row(side)), case.started(side) as one:
+            _pause(one, commands[side])
 
 
 CASES = {"width": _width, "kv-pause": _pauses}

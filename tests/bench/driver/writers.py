@@ -4,6 +4,7 @@ import os
 from dataclasses import asdict, replace
 
 import clients
+import libraries
 import runs
 from clusters import Cluster, Kafka, KafkaTuning, Load, Quorum
 from producer_cases import DEEP
@@ -43,7 +44,7 @@ def _clusters(session: Session, load: Load) -> list[Cluster]:
 def _measure(session: Session, cluster: Cluster, load: Load, **method: object) -> None:
     cluster.silence_max = session.options.seconds + GRACE_SECONDS + load.partitions / 10
     if load.client.startswith("go-"):
-        run = clients.Bench(session).load(cluster, load)
+        run = clients.go_load(session, cluster, load)
     else:
         # A Producer first looks up the leader of each partition.
         warmup = WARMUP_SECONDS + load.partitions / 500
@@ -98,8 +99,8 @@ def _kafka(session: Session, kafka: Kafka) -> None:
 
 def writers(session: Session) -> None:
     if "quorum" in session.options.systems:
-        with session.attempt("the Go programs"):
-            clients.Bench(session).build_go()
+        with session.attempt("the Go program"):
+            libraries.build_module("client_load", session.place.folder / "client_load")
     if "kafka" in session.peers:
         kafka = Kafka("kafka", session.peers["kafka"], session.place)
         with session.attempt("writers, kafka"), kafka:

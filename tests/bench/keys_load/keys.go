@@ -4,23 +4,16 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"strings"
-	"syscall"
-	"time"
 
 	quorum "github.com/quorum-log/quorum/client/go"
 )
 
-const (
-	// The most operations in a transaction of either system.
-	txnKeys = 128
-	// A prefix without the last two digits of a key has so many keys.
-	listedKeys = 100
-)
+// The most operations in a transaction of either system.
+const txnKeys = 128
 
 func (b bench) keys(first, end int) (keys []string) {
 	for number := first; number < end; number++ {
@@ -83,59 +76,4 @@ func (b bench) gets(n []float64) any {
 func (b bench) puts(n []float64) any {
 	_, put := b.library()
 	return closedLoop(int(n[1]), n[2], func() error { return put(b.key(rand.IntN(int(n[0])))) })
-}
-
-func (b bench) lists(n []float64) any {
-	b.loadTable(b.leader)
-	return closedLoop(1, n[1], func() error {
-		key := b.key(rand.IntN(int(n[0])/listedKeys) * listedKeys)
-		count, err := b.leader.list(b.ctx, key[:len(key)-2])
-		if err == nil && count != listedKeys {
-			return fmt.Errorf("a List from %s has %d keys, not %d", key, count, listedKeys)
-		}
-		return err
-	})
-}
-
-// updates gives each caller a key, whose version it knows from its last write.
-func (b bench) updates(n []float64) any {
-	type entry struct{ key, version string }
-	callers, prefix := int(n[0]), b.newPrefix()
-	idle := make(chan entry, callers)
-	for i := range callers {
-		key := fmt.Sprint(prefix, i)
-		check(b.leader.put(b.ctx, key))
-		idle <- entry{key, must(b.leader.get(b.ctx, key))}
-	}
-	return closedLoop(callers, n[1], func() (err error) {
-		own := <-idle
-		own.version, err = b.leader.putIf(b.ctx, own.key, own.version)
-		idle <- own
-		return err
-	})
-}
-
-// contend counts only the updates that succeed. Each attempt reads the key first.
-func (b bench) contend(n []float64) any {
-	key := b.newPrefix()
-	check(b.leader.put(b.ctx, key))
-	return closedLoop(int(n[0]), n[1], func() error {
-		for {
-			_, err := b.leader.putIf(b.ctx, key, must(b.leader.get(b.ctx, key)))
-			if !errors.Is(err, errCondition) {
-				return err
-			}
-		}
-	})
-}
-
-// failover measures the time from the kill of the leader to the first read at another node.
-func (b bench) failover(n []float64) any {
-	reader := b.nodes[int(n[1])-1]
-	// This opens the connection, and reads no key.
-	must(reader.leads(b.ctx))
-	began := time.Now()
-	check(syscall.Kill(int(n[0]), syscall.SIGKILL))
-	b.loadTable(reader)
-	return figures{"ms": time.Since(began).Seconds() * 1000}
 }

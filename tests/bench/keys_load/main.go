@@ -1,4 +1,4 @@
-// The client in the runs `keys`, `leases`, `outages` and `tenants` of ./dev bench.
+// The client in the runs `keys`, `leases` and `tenants` of ./dev bench.
 //
 //	keys_load (quorum | etcd) HOST:PORT,... TOPIC VERB NUMBER...
 //
@@ -30,34 +30,17 @@ import (
 // A store makes the calls of one system at one node. All its reads are linearizable.
 type store interface {
 	leads(ctx context.Context) (bool, error)
-	// transfer asks this leader to hand over to another node.
-	transfer(ctx context.Context, to store) error
-
 	// put writes the keys in one transaction.
 	put(ctx context.Context, keys ...string) error
 	// get returns an empty version for an absent key.
 	get(ctx context.Context, key string) (version string, err error)
-	// putIf returns the new version, or errCondition.
-	putIf(ctx context.Context, key, version string) (string, error)
-	list(ctx context.Context, prefix string) (count int, err error)
 	// watch returns when every later change is sure to be reported.
-	watch(ctx context.Context, prefix string, changed func(key string, deleted bool))
-	// clientWatch opens a watch through a new client of the system's library, which may change its
-	// node. The result waits for the next change.
-	clientWatch(ctx context.Context, addresses []string, prefix string) func() error
-	// committer returns the system's safest way to repeat a conditional write.
-	committer(ctx context.Context) writer
-	// writes returns how often each key with the prefix was written.
-	writes(ctx context.Context, prefix string) (map[string]int, error)
+	watch(ctx context.Context, prefix string, changed func(key string))
 
 	// acquire writes a new key that expires.
 	acquire(ctx context.Context, key string, ttl time.Duration) (lease, error)
-	// renew returns errCondition if the lease has expired.
-	renew(ctx context.Context, held lease) error
 	// renewer returns the cheapest way to renew one lease repeatedly.
 	renewer(ctx context.Context, held lease) func() error
-	// locker returns a function that takes and releases a lock.
-	locker(ctx context.Context, key string) func() error
 }
 
 type lease struct {
@@ -80,7 +63,7 @@ const (
 )
 
 // The size of the value is that of workload.h.
-var valueBytes = 256
+const valueBytes = 256
 
 func nextValue() []byte { return loop.Random(valueBytes) }
 
@@ -100,6 +83,8 @@ func must[T any](value T, err error) T {
 	check(err)
 	return value
 }
+
+func errorOf[T any](_ T, err error) error { return err }
 
 func check(err error) {
 	if err != nil {
@@ -173,74 +158,25 @@ func closedLoop(callers int, length float64, call func() error) loop.Result {
 	return measure(loop.Load{Outstanding: callers, Length: seconds(length)}, call)
 }
 
-// untilEvent runs an open loop. Each call starts a write, and lasts until a watcher passes its key
-// to the function that `watch` was given. The write's own answer may come later.
-func (b bench) untilEvent(watch func(seen func(key string)), key func(number int) string,
-	write func(key string) error) loop.Result {
-	var waiting sync.Map
-	watch(func(key string) {
-		if event, found := waiting.LoadAndDelete(key); found {
-			close(event.(chan struct{}))
-		}
-	})
-	var next atomic.Int64
-	var writes sync.WaitGroup
-	defer writes.Wait()
-	return measure(loop.Load{Outstanding: 10_000, Rate: openRate, Length: openLength}, func() error {
-		key, event := key(int(next.Add(1))), make(chan struct{})
-		waiting.Store(key, event)
-		writes.Go(func() { check(write(key)) })
-		select {
-		case <-event:
-			return nil
-		case <-b.ctx.Done():
-			return fmt.Errorf("no watcher has reported %s", key)
-		}
-	})
-}
-
 // Each verb has the names of its numbers.
 var verbs = map[string]struct {
 	numbers string
 	run     func(b bench, n []float64) any
 }{
-	"leader":       {"", bench.leaderNode},
-	"fill":         {"KEYS", bench.fill},
-	"get":          {"KEYS CALLERS SECONDS", bench.gets},
-	"put":          {"KEYS CALLERS SECONDS", bench.puts},
-	"list":         {"KEYS SECONDS", bench.lists},
-	"update":       {"CALLERS SECONDS", bench.updates},
-	"contend":      {"CALLERS SECONDS", bench.contend},
-	"watch":        {"WATCHERS", bench.watches},
-	"fan-out":      {"WATCHERS SECONDS", bench.fanOut},
-	"rare-fan-out": {"WATCHERS", bench.rareFanOut},
-	"broadcast":    {"WATCHERS", bench.broadcast},
-	"import":       {"WATCHERS", bench.importKeys},
-	"frozen-watch": {"PID WRITER_NODE", bench.frozenWatch},
-	"survive":      {"LEADER_PID SIGNAL WRITER_NODE", bench.survive},
-	"counter":      {"PID ITS_NODE", bench.counter},
-	"failover":     {"LEADER_PID READER_NODE", bench.failover},
-	"lock":         {"SECONDS", bench.locks},
-	"renew":        {"CALLERS SECONDS", bench.renewals},
-	"paced-renew":  {"", bench.pacedRenewals},
-	"expire":       {"TTL", bench.expiries},
-	"mass":         {"KEYS SECONDS_AHEAD", bench.massExpiry},
-	"hold":         {"HOLDERS TTL LEADER_PID SIGNAL", bench.holders},
-	"abandon":      {"KEYS TTL", bench.abandon},
-	"append":       {"CALLERS VALUE_BYTES SECONDS", bench.appends},
-	"first-get":    {"KEYS NODE SECONDS", bench.firstGet},
-	"batch":        {"CALLERS SECONDS", bench.sharedAppends},
-	"pauses":       {"SURVIVOR_NODE", bench.pauses},
-	"next-commit":  {"SURVIVOR_NODE", bench.nextCommit},
-	"open-puts":    {"SURVIVOR_NODE RATE", bench.openPuts},
-	"steady":       {"KEYS SECONDS", bench.steadyWrites},
+	"leader":      {"", bench.leaderNode},
+	"fill":        {"KEYS", bench.fill},
+	"get":         {"KEYS CALLERS SECONDS", bench.gets},
+	"put":         {"KEYS CALLERS SECONDS", bench.puts},
+	"watch":       {"WATCHERS", bench.watches},
+	"broadcast":   {"WATCHERS", bench.broadcast},
+	"import":      {"", bench.importKeys},
+	"renew":       {"CALLERS SECONDS", bench.renewals},
+	"paced-renew": {"", bench.pacedRenewals},
 
 	"tenant-fill":   {"TENANTS", bench.fillTenants},
 	"tenant-writes": {"TENANTS SECONDS", bench.ownerWrites},
-	"tenant-list":   {"TENANTS SECONDS", bench.tenantLists},
 	"tenant-status": {"TENANTS SECONDS", bench.statuses},
 	"tenant-access": {"TENANTS SECONDS", bench.prefixAccess},
-	"flooded-renew": {"NODE ITS_PID DEADLINE WARMUP SECONDS", bench.floodedRenewals},
 }
 
 func main() {

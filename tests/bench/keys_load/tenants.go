@@ -1,7 +1,7 @@
 package main
 
 // The verbs of the run `tenants`. Each gets the numbers that `verbs` names. The leader of partition
-// 0 must lead all partitions, also of the topic TOPIC-single.
+// 0 must lead all partitions.
 
 import (
 	"bytes"
@@ -64,19 +64,6 @@ func (b bench) fillTenants(n []float64) any {
 		check(b.leader.put(b.ctx, keys...))
 	})
 	return figures{}
-}
-
-func (b bench) tenantLists(n []float64) any {
-	list := func(node store) func() {
-		return func() {
-			if count := must(node.list(b.ctx, tenant(anyOf(n[0])))); count != tenantObjects {
-				check(fmt.Errorf("a List has found %d of %d keys", count, tenantObjects))
-			}
-		}
-	}
-	single := b.leader.(quorumStore)
-	single.topic += "-single"
-	return alternate(n[1], map[string]func(){"list_ms": list(b.leader), "single_ms": list(single)})
 }
 
 // own leads all partitions, and returns the shard of each key. The function `changed` gets the

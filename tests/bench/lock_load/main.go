@@ -1,22 +1,16 @@
 // The client in the run `locks` of ./dev bench: separate clients take one lock, with KV.Lock or
 // with etcd's Mutex.
 //
-//	lock_load (quorum | etcd) TOPIC KEY turns HOST:PORT,... HOLD TURNS
-//	lock_load (quorum | etcd) TOPIC KEY share HOST:PORT,... HOLD LENGTH
-//	lock_load (quorum | etcd) TOPIC KEY order HOST:PORT,...
-//	lock_load crowd FOLDER TOPIC HOST:PORT,...
+//	lock_load (quorum | etcd) TOPIC KEY HOST:PORT,... TURNS
 //
-// In the first three forms, each address gets one client. The output ends with a line of JSON.
+// Each address gets one client. The output is a line of JSON.
 package main
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
 	"fmt"
 	"log"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -30,7 +24,7 @@ import (
 // A locker runs a function under the lock.
 type locker func(work func()) error
 
-var ctx, input = context.Background(), bufio.NewReader(os.Stdin)
+var ctx = context.Background()
 
 func must[T any](value T, err error) T {
 	check(err)
@@ -41,12 +35,6 @@ func check(err error) {
 	if err != nil {
 		log.Fatal(err)
 	}
-}
-
-// ask prints an event, and waits for a line from the driver.
-func ask(event string) {
-	fmt.Println(event)
-	must(input.ReadString('\n'))
 }
 
 func connectQuorum(address, topic, key string) locker {
@@ -68,73 +56,41 @@ func connectEtcd(address, topic, key string) locker {
 	}
 }
 
-// compete starts the loops, which run until the program ends. It reports the client of each turn.
-func compete(clients []locker, hold time.Duration) <-chan int {
-	holders := make(chan int, len(clients))
+// compete starts the loops, which run until the program ends. It reports each turn.
+func compete(clients []locker) <-chan struct{} {
+	turns := make(chan struct{}, len(clients))
 	var inside atomic.Bool
-	for number, lock := range clients {
-		work := func() {
-			if inside.Swap(true) {
-				log.Fatal("two clients hold the lock")
-			}
-			time.Sleep(hold)
-			holders <- number
-			inside.Store(false)
+	work := func() {
+		if inside.Swap(true) {
+			log.Fatal("two clients hold the lock")
 		}
+		turns <- struct{}{}
+		inside.Store(false)
+	}
+	for _, lock := range clients {
 		go func() {
 			for {
 				check(lock(work))
 			}
 		}()
 	}
-	return holders
+	return turns
 }
 
-// turns lets the clients compete for so many turns.
-func turns(clients []locker, words []string) any {
-	hold, turns := must(time.ParseDuration(words[0])), must(strconv.Atoi(words[1]))
-	counts, starved := make([]int, len(clients)), len(clients)
-	began, holders := time.Now(), compete(clients, hold)
-	for range turns {
-		holder := <-holders
-		if counts[holder]++; counts[holder] == 1 {
-			starved--
-		}
-	}
-	elapsed := time.Since(began)
-	return map[string]any{
-		"counts": counts, "starved": starved, "turn_ms": elapsed.Seconds() * 1000 / float64(turns),
-		"least_share": float64(slices.Min(counts)) / float64(turns)}
-}
-
-// share counts the turns that the clients get in a given time.
-func share(clients []locker, words []string) any {
-	ask("ready")
-	holders := compete(clients, must(time.ParseDuration(words[0])))
-	for end, turns := time.After(must(time.ParseDuration(words[1]))), 0; ; turns++ {
-		select {
-		case <-holders:
-		case <-end:
-			return map[string]any{"turns": turns}
-		}
-	}
-}
-
-func run(words []string) any {
+func main() {
 	connectors := map[string]func(address, topic, key string) locker{
 		"quorum": connectQuorum, "etcd": connectEtcd}
-	verbs := map[string]func([]locker, []string) any{"turns": turns, "share": share, "order": order}
-	if len(words) == 4 && words[0] == "crowd" {
-		return crowd(words[1], words[2], strings.Split(words[3], ","))
-	}
-	if len(words) < 5 || connectors[words[0]] == nil || verbs[words[3]] == nil {
-		log.Fatal("usage: lock_load (quorum | etcd) TOPIC KEY VERB HOST:PORT,... WORD...")
+	words := os.Args[1:]
+	if len(words) != 5 || connectors[words[0]] == nil {
+		log.Fatal("usage: lock_load (quorum | etcd) TOPIC KEY HOST:PORT,... TURNS")
 	}
 	var clients []locker
-	for address := range strings.SplitSeq(words[4], ",") {
+	for address := range strings.SplitSeq(words[3], ",") {
 		clients = append(clients, connectors[words[0]](address, words[1], words[2]))
 	}
-	return verbs[words[3]](clients, words[5:])
+	count, began, turns := must(strconv.Atoi(words[4])), time.Now(), compete(clients)
+	for range count {
+		<-turns
+	}
+	fmt.Printf("{\"turn_ms\": %f}\n", time.Since(began).Seconds()*1000/float64(count))
 }
-
-func main() { check(json.NewEncoder(os.Stdout).Encode(run(os.Args[1:]))) }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"log"
 	"os"
@@ -22,13 +21,6 @@ func serveFar(system string, addresses []string, valueBytes string) {
 		keys[i] = fmt.Sprintf("k%07d", i)
 	}
 	err = loop.Serve(os.Stdin, os.Stdout, func(target loop.Target) (writes []loop.Write) {
-		if target.Client == "read" {
-			client := connect(etcdLeader, addresses)
-			return []loop.Write{func(int) error {
-				_, err := client.Get(context.Background(), keys[1])
-				return err
-			}}
-		}
 		var writers []writer
 		if system == "etcd" {
 			writers = slices.Repeat([]writer{connect(connectEtcd, addresses)}, target.Partitions)

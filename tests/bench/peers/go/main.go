@@ -2,7 +2,6 @@
 //
 //	client far (etcd | nats) HOST:PORT,... VALUE_BYTES
 //	client jobs (etcd | kafka) HOST:PORT,...
-//	client etcd-election HOST:PORT,... TOPIC SHARDS TTL_SECONDS NAME
 //	client nats-backlog HOST:PORT,... (fill | create | drain) STREAMS WORD...
 //	client nats HOST:PORT,... failover
 //	client (etcd | nats) HOST:PORT,...
@@ -37,10 +36,14 @@ var (
 
 func nextValue() []byte { return loop.Random(valueSize) }
 
-func main() {
-	if words := os.Args[1:]; len(words) == 6 && words[0] == "etcd-election" {
-		campaign(strings.Split(words[1], ","), words[2], words[5], words[3], words[4])
+func must[T any](value T, err error) T {
+	if err != nil {
+		log.Fatal(err)
 	}
+	return value
+}
+
+func main() {
 	if words := os.Args[1:]; len(words) == 4 && words[0] == "far" {
 		serveFar(words[1], strings.Split(words[2], ","), words[3])
 		return

@@ -13,10 +13,8 @@ import (
 type Job struct {
 	Verb, Group                 string
 	Count, Callers, Keys, Bytes int
-	// Those of a consumer group.
-	Interval, Handling float64
-	Batch              int
-	FailEvery          int `json:"fail_every"`
+	// That of a consumer group.
+	Interval float64
 }
 
 // Progress counts the records of a Job. Its methods are for one goroutine at a time.

@@ -23,8 +23,6 @@ type Load struct {
 	// The calls a second of an open loop, or 0 for a closed loop.
 	Rate           int
 	Warmup, Length time.Duration
-	// In a closed loop, each caller waits so long between two calls.
-	Pause time.Duration
 }
 
 // Result has the fields that quorum_bench prints for a load.
@@ -97,9 +95,6 @@ func (r *run) closedLoop() time.Duration {
 				began := r.clock.Now()
 				err := r.call()
 				r.note(began, measured.Load(), err)
-				if r.Pause > 0 {
-					r.clock.Sleep(r.Pause)
-				}
 			}
 		})
 	}

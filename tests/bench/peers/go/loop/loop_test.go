@@ -13,7 +13,7 @@ func (c *handClock) Now() time.Time             { return c.now }
 func (c *handClock) Sleep(length time.Duration) { c.now = c.now.Add(length) }
 
 // A call is due every 10 ms. Ten belong to the warm-up, and a hundred count.
-var paced = Load{1, 3, 100, 100 * time.Millisecond, time.Second, 0}
+var paced = Load{1, 3, 100, 100 * time.Millisecond, time.Second}
 
 func TestAStallCountsInEveryCallThatItDelays(t *testing.T) {
 	clock, calls := &handClock{}, 0

@@ -32,7 +32,7 @@ func Serve(input io.Reader, output io.Writer, open func(Target) []Write, work Wo
 			Job
 			Outstanding, Records, Rate int
 			// In seconds.
-			Warmup, Length, Pause float64
+			Warmup, Length float64
 		}
 		if err := orders.Decode(&order); err != nil {
 			return err
@@ -51,8 +51,7 @@ func Serve(input io.Reader, output io.Writer, open func(Target) []Write, work Wo
 			opened[order.Target] = open(order.Target)
 		}
 		load := Load{order.Outstanding, max(1, order.Records), order.Rate,
-			time.Duration(order.Warmup * 1e9), time.Duration(order.Length * 1e9),
-			time.Duration(order.Pause * 1e9)}
+			time.Duration(order.Warmup * 1e9), time.Duration(order.Length * 1e9)}
 		result := Run(SystemClock{}, load, spread(opened[order.Target], load),
 			func(event string) { fmt.Fprintln(output, event) })
 		if err := json.NewEncoder(output).Encode(result); err != nil {
