@@ -15,11 +15,17 @@ const (
 	expiryStep     = 10 * time.Millisecond
 )
 
+// A carrier is a link, or the library.
+type carrier interface {
+	start(c *call)
+	expire(now time.Time)
+}
+
 // A load counts each call when it ends, so it never waits for the calls that an overload has left.
 type load struct {
 	// It also guards the links, which hold it while they end a call.
 	mutex    sync.Mutex
-	links    []*link
+	links    []carrier
 	requests []*request
 	started  int
 
@@ -78,7 +84,7 @@ func (l *load) prepare(requests []*request) {
 }
 
 // start makes the next call. Its time runs from `due`, so a late generator flatters no node.
-func (l *load) start(link *link, due time.Time, then func(failure string)) {
+func (l *load) start(link carrier, due time.Time, then func(failure string)) {
 	l.started++
 	link.start(&call{request: l.requests[l.started%len(l.requests)], deadline: due.Add(*deadline),
 		ended: func(failure string) {

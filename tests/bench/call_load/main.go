@@ -3,13 +3,14 @@
 //
 // A gRPC client needs as much CPU time for a call as a node does, so on a small machine it would
 // measure its own queue. This program therefore encodes its requests in advance, and speaks HTTP/2
-// itself, without TLS.
+// itself, without TLS. With -library, it measures that cost on purpose, and calls KV instead.
 //
 // It prints "ready" when the warm-up starts, "begin" and "end" around the measured part, and then
 // a line of JSON.
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -18,11 +19,14 @@ import (
 	"runtime"
 	"runtime/debug"
 	"time"
+
+	quorum "github.com/quorum-log/quorum/client/go"
 )
 
 var (
 	address     = flag.String("address", "", "HOST:PORT of the node")
 	callName    = flag.String("call", "put", "put, get, append, etcd-put or etcd-get")
+	usesLibrary = flag.Bool("library", false, "puts and gets through KV; -address may name all nodes")
 	topic       = flag.String("topic", "t", "the topic, which must exist")
 	keyCount    = flag.Int("keys", 1000, "the keys that are used in turn; they are put before any Get")
 	connections = flag.Int("connections", 16, "the connections that are used in turn")
@@ -51,8 +55,14 @@ func main() {
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(800)
 	l := &load{}
-	for range *connections {
-		l.links = append(l.links, dial(*address, &l.mutex))
+	if *usesLibrary {
+		client, err := quorum.Connect(context.Background(), *address)
+		check(err)
+		l.links = []carrier{library{&l.mutex, client.KV(*topic)}}
+	} else {
+		for range *connections {
+			l.links = append(l.links, dial(*address, &l.mutex))
+		}
 	}
 	go l.expire()
 	l.requests = kind.requests()

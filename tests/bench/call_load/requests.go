@@ -15,7 +15,8 @@ import (
 const valueBytes = 256
 
 type request struct {
-	path string
+	path, key string
+	value     []byte
 	// The message, behind gRPC's prefix.
 	body []byte
 	// A shorter answer lacks the value.
@@ -67,7 +68,7 @@ func bytesFields(values ...[]byte) (message []byte) {
 func (k callKind) request(topic, key string, value []byte) *request {
 	message := k.encode(topic, key, value)
 	prefix := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message)))
-	one := &request{path: k.path, body: append(prefix, message...)}
+	one := &request{path: k.path, key: key, value: value, body: append(prefix, message...)}
 	if k.writer != "" {
 		one.answerBytesMin = len(value)
 	}

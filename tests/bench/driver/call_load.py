@@ -24,8 +24,9 @@ def follower_of(leader: int) -> int:
 
 def measure(one: KeyCluster, node: int, call: str, warmup: float, seconds: float,
             **flags: object) -> Run:
-    """The flags are those of the program."""
-    flags |= {"address": one.cluster.address(node), "warmup": f"{warmup}s", "length": f"{seconds}s",
+    """The flags are those of the program. The node 0 stands for KV with all nodes."""
+    flags |= {"address": one.cluster.address(node) if node else one.cluster.addresses(0),
+              "library": not node, "warmup": f"{warmup}s", "length": f"{seconds}s",
               "call": call if one.is_quorum else f"etcd-{call}"}
     command = [one.program("call_load"), *(f"-{name}={value}" for name, value in flags.items())]
     with one.cluster.spawn("call_load", on_cores(_CORES[-1:], command), True) as client:

@@ -324,16 +324,20 @@ class Peer(Cluster):
 class Etcd(Peer):
     ready_page = "/health"
     timeout_ms = 1000
+    # That of the ports for clients and peers.
+    scheme = "http"
 
     def command(self, node: int) -> Sequence[object]:
-        members = ",".join(f"etcd{n}=http://{self.link(n)}" for n in NODES)
-        client, page, peer = (f"http://{self.address(first + node)}"
-                              for first in (self.client_ports, self.page_ports, self.peer_ports))
+        members = ",".join(f"etcd{n}={self.scheme}://{self.link(n)}" for n in NODES)
+        client, peer = (f"{self.scheme}://{self.address(first + node)}"
+                        for first in (self.client_ports, self.peer_ports))
+        page = f"http://{self.address(self.page_ports + node)}"
         # With a port of their own for HTTP, the calls of gRPC take etcd's fastest way.
         return [self.tools / "server", f"--name=etcd{node}", f"--data-dir={self.folder}/{node}",
                 "--quota-backend-bytes=8589934592", f"--initial-cluster={members}",
                 f"--listen-client-urls={client}", f"--advertise-client-urls={client}",
-                f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls=http://{self.link(node)}",
+                f"--listen-peer-urls={peer}",
+                f"--initial-advertise-peer-urls={self.scheme}://{self.link(node)}",
                 f"--listen-client-http-urls={page}", "--log-level=error",
                 f"--election-timeout={self.timeout_ms}",
                 f"--heartbeat-interval={self.timeout_ms // 10}"]

@@ -25,13 +25,14 @@ SEARCH_WARMUP, SEARCH_SECONDS = 0.3, 0.7
 class Target:
     one: KeyCluster
     call: str
-    at_leader: bool
+    # "leader" or "follower" for bare calls, or "kv".
+    place: str
 
     def loop(self, warmup: float, seconds: float, **size: float) -> Run:
         leader = self.one.leader("t")
-        return call_load.measure(
-            self.one, leader if self.at_leader else call_load.follower_of(leader), self.call,
-            warmup, seconds, deadline=f"{self.one.session.options.deadline}s", **size)
+        node = {"leader": leader, "follower": call_load.follower_of(leader), "kv": 0}[self.place]
+        return call_load.measure(self.one, node, self.call, warmup, seconds,
+                                 deadline=f"{self.one.session.options.deadline}s", **size)
 
 
 def _sustained(target: Target, found: int) -> Run:
@@ -68,19 +69,20 @@ def _measure(target: Target, callers: int) -> int:
     return int(sustained["callers"])
 
 
-def _case(at_leader: bool, case: Case) -> None:
+def _case(place: str, case: Case) -> None:
     """Each turn gets a new cluster, because an overload leaves work behind."""
     session, case.cores = case.session, call_load.NODE_CORES
-    for call in session.options.calls:
-        callers = dict.fromkeys(case.systems, 0)
-        for system in session.turns(case.side_names if call == "append" else case.systems):
+    for call in (call for call in session.options.calls if (place, call) != ("kv", "append")):
+        systems = case.side_names if call == "append" or place == "kv" else case.systems
+        callers = dict.fromkeys(systems, 0)
+        for system in session.turns(systems):
             with session.attempt(f"{case.row(system)}, {call}"), case.started(system) as one:
                 one.create("t", "" if call == "append" else "--keys")
                 one.row += f", {call}"
-                callers[system] = _measure(Target(one, call, at_leader), callers[system])
+                callers[system] = _measure(Target(one, call, place), callers[system])
 
 
-CASES = {"flooded-leader": partial(_case, True), "flooded-follower": partial(_case, False)}
+CASES = {f"flooded-{place}": partial(_case, place) for place in ("leader", "follower", "kv")}
 
 
 def goodput(session: Session) -> None:

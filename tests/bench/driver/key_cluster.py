@@ -9,7 +9,7 @@ import clients
 import libraries
 from clusters import PEERS, Cluster, Quorum
 from processes import Process, Run
-from secure import SecureQuorum
+from secure import SecureEtcd, SecureQuorum
 from session import Session
 
 # A longer loop would show nothing new.
@@ -26,7 +26,6 @@ class KeyCluster:
     def __init__(self, case: Case, cluster: Cluster) -> None:
         self.case, self.session, self.cluster = case, case.session, cluster
         self.is_quorum = isinstance(cluster, Quorum)
-        self.is_secure = isinstance(cluster, SecureQuorum)
         # Further variables for the client, as NAME=VALUE.
         self.environment: Sequence[str] = ()
         self.row = case.row(cluster.name)
@@ -35,7 +34,7 @@ class KeyCluster:
     def control(self, line: str) -> None:
         """Does nothing in etcd, where a topic is only a prefix."""
         if isinstance(self.cluster, Quorum):
-            line += f" --tls-dir={self.cluster.folder}/pki/admin" * self.is_secure
+            line += f" --tls-dir={self.cluster.folder}/pki/admin" * self.case.is_secure
             clients.control(self.session, self.cluster, line)
 
     def create(self, topic: str, flags: str) -> None:
@@ -53,7 +52,7 @@ class KeyCluster:
     def client(self, topic: str, verb: str, *numbers: float) -> Process:
         return self.cluster.spawn(verb, [
             "env", *self.environment,
-            f"KEYS_LOAD_SECURE={self.cluster.folder if self.is_secure else ''}",
+            f"KEYS_LOAD_SECURE={self.cluster.folder if self.case.is_secure else ''}",
             self.program("keys_load"), "quorum" if self.is_quorum else "etcd",
             self.cluster.addresses(0), topic, verb, *numbers], True)
 
@@ -82,6 +81,7 @@ class Case:
         # Further flags of quorumd for all clusters of the case, and the cores of their nodes.
         self.flags: Sequence[str] = ()
         self.cores: Sequence[int] = ()
+        self.is_secure = False
         self.side_names = [side.name for side in self.sides]
         self.systems = self.side_names + ["etcd"] * ("etcd" in session.peers)
 
@@ -94,15 +94,16 @@ class Case:
 
     @contextlib.contextmanager
     def started(self, system: str, port_shift: int = 0) -> Iterator[KeyCluster]:
-        """The system is a peer, the name of a side, or `secure`."""
+        """The system is a peer, or the name of a side."""
         session = self.session
         place = replace(session.place, base_port=session.place.base_port + port_shift)
         side = session.sides[system == "against"]
         side = replace(side, flags=[*FLAGS, *self.flags, *side.flags])
         cluster: Cluster
         if system in PEERS:
-            cluster = PEERS[system](system, session.peers[system], place)
-        elif system == "secure":
+            cluster = (SecureEtcd if self.is_secure else PEERS[system])(
+                system, session.peers[system], place)
+        elif self.is_secure:
             cluster = SecureQuorum(side, place, session.options.quorumctl)
         else:
             cluster = Quorum(side, place)

@@ -1,17 +1,20 @@
 """The run `leases`: the renewal of keys that expire, beside the leases of etcd."""
 
+from collections.abc import Callable
 from functools import partial
 
 from key_cluster import Case, run_cases
 from keys import MANY_CALLERS, WATCHERS
 from session import Session
 
+RENEWERS = 64
+
 
 def _renewals(case: Case) -> None:
     with case.side_by_side(live="--leases") as clusters:
         for one in case.session.turns(clusters):
             one.measure("renew", "live", "renew", 1, one.seconds)
-            one.measure("renewals", "live", "renew", MANY_CALLERS, one.seconds)
+            one.measure("renewals", "live", "renew", RENEWERS, one.seconds)
 
 
 def _beside(neighbours: dict[str, list[int]], case: Case) -> None:
@@ -29,8 +32,10 @@ def _beside(neighbours: dict[str, list[int]], case: Case) -> None:
                 one.note(f"beside_{verb}", run)
 
 
-CASES = {"renewals": _renewals,
-         "neighbours": partial(_beside, {"import": [], "broadcast": [WATCHERS]})}
+CASES: dict[str, Callable[[Case], None]] = {
+    "renewals": _renewals,
+    "neighbours": partial(_beside, {"import": [], "broadcast": [WATCHERS]}),
+    "crowd": partial(_beside, {"crowd": [MANY_CALLERS]})}
 
 
 def leases(session: Session) -> None:

@@ -46,18 +46,20 @@ def tree_of(session: Session, side: Programs) -> Path:
     return _tree_of_commit(session, found[1])
 
 
-def build_module(name: str, program: Path, tree: Path = Path()) -> Path:
+def build_module(name: str, program: Path, tree: Path = Path(), tags: str = "") -> Path:
     """Builds a Go module of tests/bench."""
     # etcd was built without cgo, so its packages are in Go's cache that way.
     _output(f"building {program.name}", "env", "CGO_ENABLED=0", "go", "build", "-C",
-            tree / "tests/bench" / name, "-buildvcs=false", "-o", program)
+            tree / "tests/bench" / name, "-buildvcs=false", f"-tags={tags}", "-o", program)
     return program
 
 
 def build_for_sides(session: Session, name: str) -> None:
-    """Builds a Go module once for each side, as the program NAME-SIDE."""
+    """Builds a Go module once for each side, as the program NAME-SIDE. The side's name is a build
+    tag."""
     for side in session.sides:
-        build_module(name, session.place.folder / f"{name}-{side.name}", tree_of(session, side))
+        build_module(name, session.place.folder / f"{name}-{side.name}", tree_of(session, side),
+                     side.name)
 
 
 def build_file(source: str, program: Path) -> None:

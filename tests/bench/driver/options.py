@@ -33,7 +33,7 @@ EXAMPLES = """\
   ./dev bench --bin=NEW --against=OLD --load=client=producer,outstanding=16
                                           one load for two folders of programs, in turns
   ./dev bench --bin=NEW --against=OLD --runs=keys --cases=calls
-                                          Put and Get, beside etcd and other programs
+                                          KV and Batch, beside etcd and other programs
   ./dev bench --results=FILE --runs=writers --systems=etcd
                                           measures some rows of FILE again
   ./dev bench --results=FILE --report     the report of FILE, without measuring

@@ -4,11 +4,11 @@ from collections.abc import Sequence
 from dataclasses import asdict, dataclass, field, replace
 
 import followers
-import goodput
 import width
 from call_load import CALLS
 from clusters import Kafka, Load
-from keys import BACKUPS, CALLED_KEYS, MANY_CALLERS, WATCHERS
+from keys import BACKUPS, CALLED_KEYS, FEW_CALLERS, MANY_CALLERS, WATCHERS, Cell
+from leases import RENEWERS
 from processes import Run
 from producer_cases import DEEP, LIBRARIES, RTT_MS
 from report_width import CPU
@@ -19,6 +19,7 @@ from writers import BATCHES, CROWD, ONE, SPREAD
 # Kafka's producer batches concurrent records. The other peers get a request for each.
 UNBATCHED, BATCHED = ("etcd", "nats"), ("kafka", Kafka.NO_FSYNC)
 ETCD, KAFKA, ALL = ("etcd",), ("kafka",), UNBATCHED + BATCHED
+_WAYS = {"kv": "Go library", "batch": "bare Batch", "unary": "bare unary calls"}
 
 
 @dataclass(frozen=True)
@@ -35,8 +36,8 @@ class Row:
 
     def select(self, runs: Sequence[Run], system: str) -> list[Run]:
         wanted = self.theirs if self.theirs and system in ALL else self.ours
-        return [run for run in runs if run["system"] == system
-                and wanted.items() <= (run | run.get("load", {})).items()]
+        return [run for run in runs if run["system"] == system and wanted.items() <= (
+            run | run["load"] if "load" in run else run).items()]
 
 
 def _under(load: Load) -> Run:
@@ -53,10 +54,24 @@ def _writers(label: str, client: str, load: Load, peers: tuple[str, ...], *more:
 
 def _at_any_node(label: str, figure: str, kind: str, call: str, digits: int = 0) -> list[Row]:
     """The row of the leader, and that of a follower. CALL stands for the call's name."""
-    places = ([{"part": part, "call": call} for part in goodput.CASES] if kind == "goodput" else
-              [{"run": f"{kind}_{call}_{place}"} for place in followers.PLACES])
+    places = [{"part": f"flooded-{place}", "call": call} if kind == "goodput" else
+              {"run": f"{kind}_{call}_{place}"} for place in followers.PLACES]
     return [Row(label.replace("CALL", call.title()), figure, place,
                 () if call == "append" else ETCD, digits) for place in places]
+
+
+def _ways(part: str, *ways: str) -> list[Row]:
+    """etcd's client stands beside each way of Quorum."""
+    return [Row(f"{verb.title()}s/s, {_WAYS[way]}", RATE,
+                {"part": part, "run": Cell(way, place).kind(verb)}, ETCD, 0,
+                {"part": part, "run": Cell("kv", place).kind(verb)})
+            for verb in ("put", "get") for way in ways for place in followers.PLACES]
+
+
+def _few_callers(label: str, figure: str, place: str, digits: int) -> list[Row]:
+    return [Row(label.format(verb.title(), f"{count} caller{'s' * (count > 1)}"), figure,
+                {"run": Cell("kv", place, count).kind(verb)}, ETCD, digits)
+            for verb in ("put", "get") for count in FEW_CALLERS]
 
 
 def _libraries(figure: str, unit: str, digits: int) -> list[Row]:
@@ -69,6 +84,9 @@ def _libraries(figure: str, unit: str, digits: int) -> list[Row]:
 
 
 _RATES = [row for call in CALLS for row in _at_any_node("CALLs/s", RATE, "busy", call)]
+_GOODPUT = (("CALLs/s, sustained", "sustained", 0),
+            ("… share that is answered within {deadline:g} s", "timely_share", 2),
+            ("… a node's peak MiB", "peak_mib", 0))
 _UNARY = _writers("1,000 writers", "append", CROWD, UNBATCHED, "p99_ms", "record_cpu_us")
 _BUSY = _writers("1,000 writers", "producer", CROWD, ALL, "p99_ms", "record_cpu_us", "rss_mib")
 _WIDE = _writers("1,000 partitions", "producer", SPREAD[1000], BATCHED, "record_cpu_us")
@@ -124,11 +142,19 @@ TABLES = {
             ("topic_get", f"a Get with {PREFIX_ENTRIES:,} prefix entries over one with none"),
             ("topic_put", "… a Put"), ("tenant_get", "… a tenant's Get"),
             ("tenant_put", "… a tenant's Put")))],
+    "batches": _ways("calls", *_WAYS), "batches_tls": _ways("tls", "kv", "batch"),
     "keys": [
-        Row("Puts/s, 1 caller", RATE, {"run": "put_1"}, ETCD),
-        Row(f"Puts/s, {MANY_CALLERS} callers", RATE, {"run": f"put_{MANY_CALLERS}"}, ETCD),
-        Row("Gets/s, 1 caller", RATE, {"run": "get_1"}, ETCD),
-        Row(f"Gets/s, {MANY_CALLERS} callers", RATE, {"run": f"get_{MANY_CALLERS}"}, ETCD)],
+        *_few_callers("{}s/s, {}", RATE, "leader", 0),
+        *_few_callers(f"a {{}} at {RTT_MS} ms, {{}}, p50 ms", "p50_ms", "far", 1),
+        Row(f"a renewal beside {MANY_CALLERS} callers, p99 ms", "p99_ms", {"run": "beside_crowd"},
+            digits=1)],
+    "kv_crowd": [
+        Row(f"{width.LIBRARIES[library]}, {verb.title()}s/s", RATE,
+            {"run": f"crowd_{verb}", "library": library})
+        for library in width.CROWDED for verb in ("put", "get")],
+    "kv_goodput": [
+        Row(label.replace("CALL", call.title()), figure, {"part": "flooded-kv", "call": call}, (),
+            digits) for call in ("put", "get") for label, figure, digits in _GOODPUT],
     "features": [
         Row(f"a Put to its event, with {WATCHERS:,} watchers of distinct prefixes, p99 ms",
             "p99_ms", {"run": "watch"}, ETCD, 1),
@@ -140,10 +166,10 @@ TABLES = {
             1),
         Row("{clients} such clients at one lock, ms per turn", "turn_ms", {"run": "lock_crowd"},
             ETCD, 1),
-        Row(f"renewals/s, {MANY_CALLERS} callers", RATE, {"run": "renewals"}, ETCD),
+        Row(f"renewals/s, {RENEWERS} callers", RATE, {"run": "renewals"}, ETCD),
         Row("CPU µs of a renewal, 1 caller", "cpu_us", {"run": "renew"}, ETCD),
-        Row("renewal beside an import into another topic, p99 ms", "p99_ms", {"run": "beside_import"},
-            ETCD, 1),
+        Row("renewal beside an import into another topic, p99 ms", "p99_ms",
+            {"run": "beside_import"}, ETCD, 1),
         Row(f"renewal beside {WATCHERS:,} watchers of one busy key, p99 ms", "p99_ms",
             {"run": "beside_broadcast"}, ETCD, 1)],
     "kills": _FAILOVERS,
@@ -163,19 +189,14 @@ TABLES = {
         row for label, kind, digits in (("a lone CALL, p50 ms", "lone", 2),
                                         (f"a lone CALL at {RTT_MS} ms, p50 ms", "far", 1))
         for call in CALLS for row in _at_any_node(label, "p50_ms", kind, call, digits))],
-    "goodput": [
-        row for call in CALLS for label, figure, digits in (
-            ("CALLs/s, sustained", "sustained", 0),
-            ("… share that is answered within {deadline:g} s", "timely_share", 2),
-            ("… a node's peak MiB", "peak_mib", 0))
-        for row in _at_any_node(label, figure, "goodput", call, digits)],
-    "headline": [*_RATES, *(row for call in ("put", "get") for row in _at_any_node(
-        "timely CALLs in an overload, share of the usual rate", "timely_share", "goodput", call,
-        2))],
+    "goodput": [row for call in CALLS for label, figure, digits in _GOODPUT
+                for row in _at_any_node(label, figure, "goodput", call, digits)],
+    "headline": _ways("calls", "kv", "unary"),
     "kv_pause": [Row(f"{name}, longest call when the leader freezes, ms", "longest_ms",
                      {"run": "pause", "library": library})
                  for library, name in width.LIBRARIES.items()],
-    "library_cpu": _libraries(CPU, "CPU µs", 2), "library_rates": _libraries(RATE, "records/s", 0),
+    "library_cpu": _libraries(CPU, "CPU µs", 2),
+    "library_rates": _libraries(RATE, "records/s", 0),
     "idle": [
         Row("{partitions:,} idle partitions, % of a core per node", "percent", {"run": "many"},
             digits=1),
@@ -183,4 +204,5 @@ TABLES = {
         Row("… restart of a node after `kill -9`, s", "seconds", {"run": "ready"}, digits=1)],
 }
 # These have a column for the leader and one for a follower, or a row for each client.
-BY_PLACE, BY_CLIENT = ("followers", "goodput", "headline"), ("library_cpu", "library_rates")
+BY_PLACE = ("batches", "batches_tls", "followers", "goodput", "headline")
+BY_CLIENT = ("library_cpu", "library_rates")

@@ -1,5 +1,6 @@
 """Tests what --save writes, and what it refuses."""
 
+import functools
 import unittest
 
 import pages
@@ -14,6 +15,7 @@ PAGE = "\nProse.\n".join(f"<!-- measured: {name} -->\nstale\n{pages.END}"
                          for name in ("setup", "warmup", "summary", *TABLES))
 
 
+@functools.cache
 def measured():
     """Three rounds for each cell. All figures of a system have the same median."""
     rows = [row for table in TABLES.values() for row in table]
@@ -26,15 +28,20 @@ def measured():
             for cell in {str(cell): cell for cell in cells}.values() for more in (-1, 0, 50)]
 
 
+@functools.cache
+def filled():
+    return pages.fill([PAGE], measured())[0]
+
+
 def cells(label, page=""):
-    page = page or pages.fill([PAGE], measured())[0]
+    page = page or filled()
     line = next(line for line in page.splitlines() if line.startswith(f"| {label}"))
     return [cell.strip() for cell in line.split("|")[2:-1]]
 
 
 class SaveTest(unittest.TestCase):
     def test_all_tables_are_replaced_and_the_prose_stays(self):
-        page, = pages.fill([PAGE], measured())
+        page = filled()
         self.assertNotIn("stale", page)
         self.assertEqual(page.count("Prose."), PAGE.count("Prose."))
         self.assertEqual(page.count("Quorum 1.0, etcd 3.7"), 1)
@@ -47,8 +54,10 @@ class SaveTest(unittest.TestCase):
         self.assertEqual(cells("CPU µs of a renewal"), ["**20**", "10"])
 
     def test_more_timely_answers_are_no_loss(self):
-        self.assertEqual(cells("… share that is answered"), ["20.00", "20.00", "10.00", "10.00"])
-        self.assertEqual(cells("… a node's peak MiB"), ["**20**", "**20**", "10", "10"])
+        page, = pages.fill_only([PAGE], measured(), ["goodput"])
+        self.assertEqual(cells("… share that is answered", page),
+                         ["20.00", "20.00", "10.00", "10.00"])
+        self.assertEqual(cells("… a node's peak MiB", page), ["**20**", "**20**", "10", "10"])
 
     def test_a_client_of_a_peer_has_only_its_own_verbs(self):
         self.assertEqual(cells("franz-go"), ["15; 15", "-", "15; 15", "15; 15", *"----"])
@@ -60,14 +69,15 @@ class SaveTest(unittest.TestCase):
 
     def test_a_repeated_run_leaves_the_command_as_it_is(self):
         first, *others = measured()
-        first["facts"] = first["facts"] | {"command": "./dev bench --runs=writers --systems=quorum"}
-        self.assertEqual(pages.fill([PAGE], [first, *others]), pages.fill([PAGE], measured()))
+        command = "./dev bench --runs=writers --systems=quorum"
+        first = first | {"facts": first["facts"] | {"command": command}}
+        self.assertEqual(pages.fill([PAGE], [first, *others]), [filled()])
 
 
 class SaveOnlyTest(unittest.TestCase):
     def setUp(self):
-        self.runs = [run for run in measured()
-                     if run["run"] in ("put_1", "put_64", "get_1", "get_64")]
+        self.runs = [run for run in measured() if "_kv_" in run["run"] and "part" not in run
+                     or run["run"] == "beside_crowd"]
 
     def test_one_table_needs_only_its_runs_and_names_their_build(self):
         page, = pages.fill_only([PAGE], self.runs, ["keys"])
@@ -75,10 +85,11 @@ class SaveOnlyTest(unittest.TestCase):
         self.assertIn("with Quorum 1.0 and etcd 3.7, on", page)
 
     def test_a_follower_stands_beside_its_leader_on_either_page(self):
-        runs = [run | {RATE: run[RATE] + 100 * run["run"].endswith("follower")}
+        runs = [run | {RATE: run[RATE] + 100 * ("follower" in run["run"])}
                 for run in measured()]
-        other, readme = pages.fill_only(["stale", PAGE], runs, ["headline"])
-        self.assertEqual((other, cells("Gets/s", readme)), ("stale", ["20", "120", "10", "110"]))
+        other, readme = pages.fill_only(["stale", PAGE], runs, ["followers", "headline"])
+        self.assertEqual((other, cells("Gets/s, bare", readme)),
+                         ("stale", ["20", "120", "10", "110"]))
         self.assertEqual(cells("Appends/s", readme), ["20", "120", "-", "-"])
 
     def test_missing_rounds_a_lost_marker_and_two_builds_are_refused(self):

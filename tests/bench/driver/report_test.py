@@ -42,7 +42,7 @@ def rows_of(runs, name):
 
 class ComparisonTest(unittest.TestCase):
     def test_a_row_has_medians_with_ranges_and_the_ratios_to_each_other_system(self):
-        runs = [load(system, rate, "put_1") for system, rate in (
+        runs = [load(system, rate, "put_kv_leader_1") for system, rate in (
             ("quorum", 900), ("quorum", 1000), ("quorum", 5000), ("against", 500), ("etcd", 4000))]
         self.assertEqual(rows_of(runs, "keys"), [
             ["Puts/s, 1 caller", "1,000 (900-5,000)", "500", "4,000", "2.00", "0.25", "1500; 250"]])

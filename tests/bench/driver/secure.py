@@ -1,14 +1,13 @@
-"""The clusters of the case `prefixes`, with TLS, JWTs and grants."""
+"""The clusters of the cases `tls` and `prefixes`, with TLS."""
 
 import base64
 import json
 import subprocess
 import time
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 
-from clusters import NODES, Place, Programs, Quorum
+from clusters import NODES, Etcd, Place, Programs, Quorum
 from processes import Failure
 
 ISSUER = "https://issuer.test"
@@ -27,6 +26,15 @@ def _base64url(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
 
 
+class SecureEtcd(Etcd):
+    """All connections have TLS. Unlike Quorum, it authenticates no client."""
+
+    scheme = "https"
+
+    def command(self, node: int) -> Sequence[object]:
+        return [*super().command(node), "--auto-tls", "--peer-auto-tls"]
+
+
 class SecureQuorum(Quorum):
     """All connections have TLS. The client is jwt:bench or jwt:tenant, and shows no certificate.
     """
@@ -34,7 +42,7 @@ class SecureQuorum(Quorum):
     peer_ports = 20
 
     def __init__(self, programs: Programs, place: Place, quorumctl: Path) -> None:
-        super().__init__(replace(programs, name="secure"), place)
+        super().__init__(programs, place)
         self.quorumctl = quorumctl
 
     def _make_tokens(self) -> None:

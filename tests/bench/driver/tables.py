@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from processes import Run
 
 NAMES = {"quorum": "Quorum", "etcd": "etcd", "nats": "JetStream", "kafka": "Kafka",
-         "kafka-no-fsync": "Kafka, no fsync", "secure": "Quorum secured"}
+         "kafka-no-fsync": "Kafka, no fsync"}
 CLIENTS = {"append": "Append", "producer": "C++ Producer", "batch": "AppendBatch",
            "idempotent": "idempotent Append", "go-producer": "Go Producer",
            "go-shard": "`Shard.Put`"}

@@ -35,7 +35,8 @@ def _prefixes(case: Case) -> None:
     entries = [{"principal": f"jwt:tenant{number}" if number % 2 else "jwt:tenant", "role": role,
                 "topic": f"t/tenant{number:04d}/*"}
                for number in range(prefixes) for role in ("read", "write")]
-    with case.side_by_side("secure", "secure") as (base, one):
+    case.is_secure = True
+    with case.side_by_side("quorum", "quorum") as (base, one):
         for cluster, others in ((base, []), (one, entries)):
             backlogs.create(cluster, "t", SHARDED)
             cluster.grant("t", others)

@@ -1,5 +1,6 @@
 """The run `libraries`: what each verb of each library costs its own process, beside the clients of
-Kafka and etcd, and how long the calls of KV pause when the leader freezes."""
+Kafka and etcd, the rates of KV with many callers, and how long its calls pause when the leader
+freezes."""
 
 import contextlib
 import itertools
@@ -15,6 +16,7 @@ import libraries
 from clusters import NODES, Kafka
 from jobs import Job
 from key_cluster import PORT_SHIFTS, Case, KeyCluster, run_cases
+from keys import MANY_CALLERS
 from processes import Process, Run
 from session import Session
 
@@ -32,6 +34,8 @@ BACKLOG, KEYS = {100: 500_000, 10_000: 10_000}, {100: 10_000, 10_000: 500}
 # Python reads a shorter backlog of small records, because it would take most of the run's time.
 PYTHON_BACKLOG = {100: 100_000, 10_000: 10_000}
 CALLED_KEYS = 200
+# The libraries of the case kv-crowd. Go's has the run `keys`, and Python's threads are for few.
+CROWDED = ("cpp", "java", "asyncio")
 # --quick divides the backlogs and the tables by this.
 QUICK_SCALE = 50
 # The share of --seconds for one turn, and the most bytes that a turn writes.
@@ -157,22 +161,36 @@ def _width(case: Case) -> None:
         # The writes come last, because they leave work behind.
         for verb in sorted(session.options.verbs, key=("wait", "put", "send").__contains__):
             for size in sizes_of(verb):
-                _turns(session, [player for player in players
-                                 if verb in verbs_of(player.one.cluster.name)], verb, size)
+                _turns(session, f"{verb}_{size}", [
+                    (player, _first_job(session, verb, size, player.library))
+                    for player in players if verb in verbs_of(player.one.cluster.name)])
 
 
-def _turns(session: Session, players: Sequence[Player], verb: str, size: int) -> None:
+def _turns(session: Session, kind: str, jobs: Sequence[tuple[Player, Job]]) -> None:
     def attempt(player: Player) -> contextlib.AbstractContextManager[None]:
-        return session.attempt(f"{player.one.row}, {player.library}, {verb}")
+        return session.attempt(f"{player.one.row}, {player.library}, {kind}")
 
     ready = []
-    for player in players:
+    for player, job in jobs:
         with attempt(player):
-            job = _first_job(session, verb, size, player.library)
             ready.append((player, player.warm_up(job)))
     for player, job in session.turns(ready):
         with attempt(player):
-            player.note(f"{verb}_{size}", player.run(job))
+            player.note(kind, player.run(job))
+
+
+def _crowd(case: Case) -> None:
+    commands = _commands(case)
+    job = Job("put", "t", 8 * MANY_CALLERS, MANY_CALLERS, 8 * MANY_CALLERS)
+    with case.side_by_side(*case.side_names, t="--keys") as clusters:
+        players = [player for one in clusters for player in _players(one, {
+            library: command for library, command in commands[one.cluster.name].items()
+            if library in CROWDED}).values()]
+        players.sort(key=lambda player: player.library)
+        # The Puts store the keys of the Gets.
+        for verb in ("put", "get"):
+            _turns(case.session, f"crowd_{verb}",
+                   [(player, replace(job, verb=verb)) for player in players])
 
 
 def _pause(one: KeyCluster, commands: dict[str, list[object]]) -> None:
@@ -201,7 +219,7 @@ def _pauses(case: Case) -> None:
             _pause(one, commands[side])
 
 
-CASES = {"width": _width, "kv-pause": _pauses}
+CASES = {"width": _width, "kv-crowd": _crowd, "kv-pause": _pauses}
 
 
 def run(session: Session) -> None:

@@ -3,9 +3,9 @@ package main
 // The verbs of the run `keys`. Each gets the numbers that `verbs` names.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"strings"
 
@@ -41,24 +41,6 @@ func mustFind(ctx context.Context, node store, key string) error {
 	return err
 }
 
-// loadTable waits for a first read, which may take longer than a call's time limit.
-func (b bench) loadTable(node store) {
-	b.retry(func(ctx context.Context) error { return mustFind(ctx, node, b.key(0)) })
-}
-
-// library returns the calls of the system's Go library. Quorum's gets all nodes, as in a program.
-// etcd's gets only the leader, which is its fastest way.
-func (b bench) library() (get, put func(key string) error) {
-	if _, isEtcd := b.leader.(etcdStore); isEtcd {
-		return func(key string) error { return mustFind(b.ctx, b.leader, key) },
-			func(key string) error { return b.leader.put(b.ctx, key) }
-	}
-	kv := openKV(b.ctx, strings.Join(b.addresses, ","), b.topic, os.Getenv("KEYS_LOAD_SECURE"),
-		"bench")
-	return func(key string) error { return mustGet(b.ctx, kv, key) },
-		func(key string) error { return errorOf(kv.Put(b.ctx, key, nextValue(), nil)) }
-}
-
 func mustGet(ctx context.Context, kv *quorum.KV, key string) error {
 	_, found, err := kv.Get(ctx, key)
 	if err == nil && !found {
@@ -67,13 +49,68 @@ func mustGet(ctx context.Context, kv *quorum.KV, key string) error {
 	return err
 }
 
-func (b bench) gets(n []float64) any {
-	b.loadTable(b.leader)
-	get, _ := b.library()
-	return closedLoop(int(n[1]), n[2], func() error { return get(b.key(rand.IntN(int(n[0])))) })
+// A caller fails a Get that does not find its key.
+type caller interface {
+	get(key string) error
+	put(key string) error
 }
 
-func (b bench) puts(n []float64) any {
-	_, put := b.library()
-	return closedLoop(int(n[1]), n[2], func() error { return put(b.key(rand.IntN(int(n[0])))) })
+type bareCaller struct {
+	ctx  context.Context
+	node store
+}
+
+func (c bareCaller) get(key string) error { return mustFind(c.ctx, c.node, key) }
+func (c bareCaller) put(key string) error { return c.node.put(c.ctx, key) }
+
+type kvCaller struct {
+	ctx context.Context
+	kv  *quorum.KV
+}
+
+func (c kvCaller) get(key string) error { return mustGet(c.ctx, c.kv, key) }
+func (c kvCaller) put(key string) error { return errorOf(c.kv.Put(c.ctx, key, nextValue(), nil)) }
+
+var calledAddress = os.Getenv("KEYS_LOAD_AT")
+
+func (b bench) called() store {
+	if calledAddress == "" {
+		return b.leader
+	}
+	return b.connect(calledAddress, b.topic, 0)
+}
+
+func (b bench) bare() caller { return bareCaller{b.ctx, b.called()} }
+
+// library returns the system's Go library. By default, Quorum's gets all nodes, as in a program,
+// and etcd's only the leader, which is its fastest way.
+func (b bench) library() caller {
+	if _, isEtcd := b.leader.(etcdStore); isEtcd {
+		return b.bare()
+	}
+	nodes := cmp.Or(calledAddress, strings.Join(b.addresses, ","))
+	return kvCaller{b.ctx, openKV(b.ctx, nodes, b.topic, os.Getenv("KEYS_LOAD_SECURE"), "bench")}
+}
+
+func repeating(open func(bench) caller,
+	call func(caller, string) error) func(bench, []float64) any {
+	return func(b bench, n []float64) any {
+		one := open(b)
+		// On a far link, the connection and the first call would outlast the warm-up.
+		check(call(one, b.key(0)))
+		return closedLoop(int(n[1]), n[2], func() error { return call(one, b.key(anyOf(n[0]))) })
+	}
+}
+
+// crowd prints "ready". Each caller of the library then puts and gets its key, until it is killed.
+func (b bench) crowd(n []float64) any {
+	one, callers := b.library(), int(n[0])
+	fmt.Println("ready")
+	each(callers, callers, func(number int) {
+		for key := b.key(number); ; {
+			check(one.put(key))
+			check(one.get(key))
+		}
+	})
+	return figures{}
 }

@@ -3,11 +3,12 @@
 //	keys_load (quorum | etcd) HOST:PORT,... TOPIC VERB NUMBER...
 //
 // The addresses are those of the nodes 1, 2 and 3. All keys begin with the name of the topic. Calls
-// go to the leader, unless a verb says otherwise. The last line of the output is JSON. A verb that
-// repeats a call also prints "begin" and "end" around the measured part.
+// go to the leader, but closed loops of Gets and Puts go to the address in $KEYS_LOAD_AT, if it has
+// one. The last line of the output is JSON. A verb that repeats a call also prints "begin" and
+// "end" around the measured part.
 //
-// With $KEYS_LOAD_SECURE, Quorum's calls use TLS and a JWT. It is the folder of a secured cluster
-// (tests/bench/driver/secure.py).
+// With $KEYS_LOAD_SECURE, all calls use TLS, and Quorum's also a JWT. It is the folder of a secured
+// cluster (tests/bench/driver/secure.py).
 package main
 
 import (
@@ -143,7 +144,7 @@ func each(count, callers int, call func(number int)) {
 }
 
 func measure(load loop.Load, call func() error) loop.Result {
-	load.Records, load.Warmup = 1, warmup
+	load.Records, load.Warmup = max(1, load.Records), warmup
 	result := loop.Run(loop.SystemClock{}, load, func() error {
 		check(call())
 		return nil
@@ -158,15 +159,20 @@ func closedLoop(callers int, length float64, call func() error) loop.Result {
 	return measure(loop.Load{Outstanding: callers, Length: seconds(length)}, call)
 }
 
-// Each verb has the names of its numbers.
-var verbs = map[string]struct {
+type verb struct {
+	// The names of its numbers.
 	numbers string
 	run     func(b bench, n []float64) any
-}{
+}
+
+var verbs = map[string]verb{
 	"leader":      {"", bench.leaderNode},
 	"fill":        {"KEYS", bench.fill},
-	"get":         {"KEYS CALLERS SECONDS", bench.gets},
-	"put":         {"KEYS CALLERS SECONDS", bench.puts},
+	"kv-get":      {"KEYS CALLERS SECONDS", repeating(bench.library, caller.get)},
+	"kv-put":      {"KEYS CALLERS SECONDS", repeating(bench.library, caller.put)},
+	"unary-get":   {"KEYS CALLERS SECONDS", repeating(bench.bare, caller.get)},
+	"unary-put":   {"KEYS CALLERS SECONDS", repeating(bench.bare, caller.put)},
+	"crowd":       {"CALLERS", bench.crowd},
 	"watch":       {"WATCHERS", bench.watches},
 	"broadcast":   {"WATCHERS", bench.broadcast},
 	"import":      {"", bench.importKeys},

@@ -33,9 +33,13 @@ func (b bearer) GetRequestMetadata(context.Context, ...string) (map[string]strin
 	return map[string]string{"authorization": "Bearer " + string(b)}, nil
 }
 
-// openKV connects the library. The folder is that of a secured cluster, or else empty.
+// openKV connects the library. With one address, all calls go to that node. The folder is that of
+// a secured cluster, or else empty.
 func openKV(ctx context.Context, nodes, topic, folder, subject string) *quorum.KV {
 	var options []grpc.DialOption
+	if !strings.Contains(nodes, ",") {
+		options = append(options, quorum.WithDirect())
+	}
 	if folder != "" {
 		options = append(options, quorum.WithTLSDir(folder+"/pki/ca"),
 			quorum.WithTokenFile(folder+"/token-"+subject))
@@ -87,9 +91,12 @@ func (q quorumStore) put(ctx context.Context, keys ...string) error {
 	return errorOf(q.keys.Txn(ctx, request))
 }
 
+func (q quorumStore) getRequest(key string) *pb.GetKeyRequest {
+	return &pb.GetKeyRequest{Topic: q.topic, KeyKind: &pb.GetKeyRequest_Key{Key: key}}
+}
+
 func (q quorumStore) get(ctx context.Context, key string) (string, error) {
-	answer, err := q.keys.Get(ctx,
-		&pb.GetKeyRequest{Topic: q.topic, KeyKind: &pb.GetKeyRequest_Key{Key: key}})
+	answer, err := q.keys.Get(ctx, q.getRequest(key))
 	return answer.GetEntry().GetVersion(), err
 }
 
