@@ -45,11 +45,12 @@ def metrics() -> Iterator[Sequence[str]]:
 
 
 def errors() -> Iterator[Sequence[str]]:
-    """The comment of a reason begins with its gRPC code and a colon."""
+    """The reasons that clients get. The comment of each begins with its gRPC code and a colon."""
     schema = read("proto/quorum/v1/error.proto").split("enum ErrorReason {")[1]
     for comment, reason in re.findall(r"((?:  //.*\n)+)  ERROR_REASON_(\w+) = [1-9]\d*;", schema):
         code, text = " ".join(re.sub(r"(?m)^  //", "", comment).split()).split(": ", 1)
-        yield reason, code, text
+        if not code.endswith("only between nodes"):
+            yield reason, code, text
 
 
 def help_of(*command: str) -> str:
