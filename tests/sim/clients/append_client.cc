@@ -99,7 +99,7 @@ void AppendClient::Send(NodeId node, const Append& append, Done done) {
   const std::string path = prng_.Chance(500'000) ? "/quorum.v1.LogService/AppendStream"
                                                  : PathOf<v1::AppendBatchRequest>();
   channel->Call(path, "", Serialized(request), timeout,
-                transport::Parsing<v1::AppendBatchResponse>(
+                Parsing<v1::AppendBatchResponse>(
                     [done = std::move(done)](const grpc::Status& status,
                                              const v1::AppendBatchResponse& response) {
                       done(ResultOfBatch(status, response));

@@ -10,6 +10,7 @@
 #include "service/frontend/keys/batch_request.h"
 #include "service/rpc/call_error.h"
 #include "service/rpc/messages.h"
+#include "tests/sim/world/sim_call.h"
 
 namespace quorum::sim {
 
