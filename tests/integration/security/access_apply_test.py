@@ -27,7 +27,8 @@ def tenants(count: int, topic: str, name: str = "t") -> list[dict[str, str]]:
 
 
 def entries(grants: list[dict[str, str]]) -> set[tuple[str, str, str]]:
-    return {(grant["principal"], grant["role"], grant.get("topic", "")) for grant in grants}
+    return {(grant["principal"], grant["role"].lower().removeprefix("access_role_"),
+             grant.get("topic", "")) for grant in grants}
 
 
 class AccessApplyTest(QuorumctlCase):
