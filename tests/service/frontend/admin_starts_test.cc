@@ -16,6 +16,9 @@
 
 namespace quorum::frontend {
 
+using transport::At;
+using transport::KeyOf;
+
 namespace {
 
 using Admin = v1::AdminService::Stub;

@@ -19,6 +19,8 @@
 namespace quorum::frontend {
 namespace {
 
+using transport::KeyOf;
+
 using controller::ControllerError;
 
 class AdminTest : public testing::Test {

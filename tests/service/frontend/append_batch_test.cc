@@ -23,6 +23,9 @@
 namespace quorum::frontend {
 namespace {
 
+using transport::At;
+using transport::KeyOf;
+
 using Entry = v1::AppendBatchResponse::Partition;
 using testing::ElementsAre;
 using testing::SizeIs;

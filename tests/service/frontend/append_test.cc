@@ -20,6 +20,10 @@
 namespace quorum::frontend {
 namespace {
 
+using transport::At;
+using transport::KeyOf;
+using transport::Latch;
+
 TEST_F(AppendTest, ARefusalForLostFilesIsFinalOnlyAfterASecond) {
   std::atomic<int> refusals = 0;
   const auto answer = [&refusals](const shard::AppendCall& call) {

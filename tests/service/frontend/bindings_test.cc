@@ -28,6 +28,8 @@
 namespace quorum::frontend {
 namespace {
 
+using transport::KeyOf;
+
 class BindingsTest : public testing::Test {
  protected:
   using Told = BindingReport::Outcome;

@@ -20,6 +20,8 @@
 namespace quorum::frontend {
 namespace {
 
+using transport::Latch;
+
 // Requests may use half of the 8 MiB, and a request uses three times its size.
 ClientLimits SmallMemory() {
   ClientLimits limits;

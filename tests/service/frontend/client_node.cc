@@ -7,6 +7,10 @@
 
 namespace quorum::frontend {
 
+using transport::At;
+using transport::KeyOf;
+using transport::PollerScheduler;
+
 ClientNode::ClientNode(int32_t node, const ClientLimits& limits)
     : id(node),
       parts{Receiver{"c-1", KeyOf(node), 16, &founding},

@@ -30,6 +30,14 @@
 
 namespace quorum::frontend {
 
+using transport::FakeCatalog;
+using transport::FakeController;
+using transport::FakeShards;
+using transport::ForwardService;
+using transport::GrpcPeers;
+using transport::GrpcServer;
+using transport::PeerChannels;
+
 // Real time until the test stops it, with a fixed wall time. Timers still fire in real time, but no
 // deadline passes while the clock is stopped.
 class GrpcClock : public SystemClock {

@@ -18,6 +18,8 @@
 namespace quorum::frontend {
 namespace {
 
+using transport::KeyOf;
+
 using Outcome = shard::AppendResult::Outcome;
 
 class InitProducerTest : public testing::Test {

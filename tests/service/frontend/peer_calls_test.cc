@@ -16,6 +16,9 @@
 namespace quorum::frontend {
 namespace {
 
+using transport::KeyOf;
+using transport::Latch;
+
 class PeerCallsTest : public testing::Test {
  protected:
   PeerCallsTest() {

@@ -16,6 +16,8 @@
 namespace quorum::frontend {
 namespace {
 
+using transport::KeyOf;
+
 class QuorumPagesTest : public testing::Test {
  protected:
   QuorumPagesTest() {

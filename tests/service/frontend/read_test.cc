@@ -18,6 +18,10 @@
 namespace quorum::frontend {
 namespace {
 
+using transport::KeyOf;
+using transport::MakeBatch;
+using transport::MakeUnreadableBatch;
+
 // A fake replica, whose log has batches of two records.
 class FakeLog {
  public:

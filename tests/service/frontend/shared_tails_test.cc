@@ -14,6 +14,8 @@
 namespace quorum::frontend {
 namespace {
 
+using transport::MakeUnreadableBatch;
+
 class SharedTailsTest : public testing::Test {
  protected:
   using Offsets = std::vector<int64_t>;

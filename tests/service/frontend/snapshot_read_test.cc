@@ -24,6 +24,9 @@
 
 namespace quorum::frontend {
 
+using transport::KeyOf;
+using transport::PollerScheduler;
+
 namespace {
 
 // Two records, appended at the time 10 * base.

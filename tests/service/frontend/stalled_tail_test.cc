@@ -20,6 +20,9 @@
 namespace quorum::frontend {
 namespace {
 
+using transport::KeyOf;
+using transport::PollerScheduler;
+
 // A replica with one record at each offset below `exposed`. Node 2 leads.
 struct StallingReplica {
   template <typename Result>

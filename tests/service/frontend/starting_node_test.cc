@@ -18,6 +18,8 @@
 namespace quorum::frontend {
 namespace {
 
+using transport::KeyOf;
+
 // More lookups than a call can make before its deadline.
 constexpr int kForever = 1'000'000;
 

@@ -17,6 +17,8 @@
 namespace quorum::frontend {
 namespace {
 
+using transport::MakeUnreadableBatch;
+
 constexpr PartitionId kPartition{TopicId(2), 0};
 
 // Makes records with the offsets [base, base + count). The value of each record is its offset.

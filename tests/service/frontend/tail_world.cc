@@ -20,6 +20,9 @@
 namespace quorum::frontend {
 namespace {
 
+using transport::KeyOf;
+using transport::MakeBatch;
+
 std::string EndInWords(const google::rpc::Status& status) {
   if (status.code() == 0) return "OK";
   const auto info = ErrorInfoOf(status);

@@ -28,6 +28,9 @@
 
 namespace quorum::frontend {
 
+using transport::FakeCatalog;
+using transport::FakeShards;
+
 class TailWorld;
 
 // The replicas of one node. They answer and park reads as a shard does.

@@ -12,6 +12,9 @@
 namespace quorum::transport {
 namespace {
 
+using frontend::ClientLimits;
+using frontend::Orders;
+
 constexpr Duration kRound = std::chrono::milliseconds(1);
 
 // Long enough for a busy machine, and short enough for a test.

@@ -28,6 +28,11 @@
 
 namespace quorum::transport {
 
+using frontend::AdminService;
+using frontend::ClientParts;
+using frontend::GrpcClock;
+using frontend::LogService;
+
 // Updates the leader hints from the shard's trace, as the daemon does.
 class HintKeeper : public shard::ShardObserver {
  public:

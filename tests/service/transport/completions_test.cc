@@ -54,6 +54,12 @@ void operator delete(void* memory, size_t) noexcept { std::free(memory); }
 namespace quorum::transport {
 namespace {
 
+using frontend::ClientNode;
+using frontend::Committed;
+using frontend::GrpcClock;
+using frontend::NotLeaderResult;
+using frontend::Orders;
+
 constexpr size_t kAllocatedMax = 64 << 10;
 
 // Finds the largest number of bytes that one completion has allocated.

@@ -22,6 +22,11 @@
 
 namespace quorum::transport {
 
+using frontend::ClientLimits;
+using frontend::ClientNode;
+using frontend::Orders;
+using frontend::RestoreChecks;
+
 namespace {
 
 using Header = v1::UploadSnapshotRequest::Header;

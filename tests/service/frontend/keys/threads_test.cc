@@ -24,6 +24,11 @@
 namespace quorum::frontend {
 namespace {
 
+using transport::FakeCatalog;
+using transport::FakeController;
+using transport::KeyOf;
+using transport::PollerScheduler;
+
 using std::chrono::milliseconds;
 
 // Time moves only by Tick, so a busy machine causes no timeout.

@@ -12,8 +12,8 @@ namespace quorum::transport {
 namespace {
 
 struct HeldWorkers : Workers {
-  void Post(std::function<void()> work) override { posted.push_back(std::move(work)); }
-  std::vector<std::function<void()>> posted;
+  void Post(Work work) override { posted.push_back(std::move(work)); }
+  std::vector<Work> posted;
 };
 
 TEST(OrderedWorkTest, SmallWorkRunsAtOnceUnlessLargeWorkIsAhead) {
