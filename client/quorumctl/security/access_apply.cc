@@ -26,13 +26,13 @@ The file has the format of access list -o json:
    "quotas": [{"principal": "cn:shop", "writeBytesPerSecond": "10MiB", "callsMax": 100}],
    "topicQuotas": [{"topic": "team-*", "partitionsMax": 64}], "tokens": [{"name": "ci"}]}
 
-The whole file is validated first, also against the limit of 10000 entries of each kind. Up to 1000
-changes are atomic. Beyond that, additions come before deletions. If the limit leaves no room for
-that, the ACL entries of each principal change together.
-
-A file cannot create tokens. If the cluster lacks one, the rest is applied, and the exit code is 1.
-
-The command refuses to prune all administrators, and --prune-tokens requires a tokens list.)";
+Rules:
+  - The whole file is validated first, also against the limit of 10000 entries of each kind.
+  - Up to 1000 changes are atomic. Beyond that, additions come before deletions. If the limit
+    leaves no room for that, the ACL entries of each principal change together.
+  - A file cannot create tokens. If the cluster lacks one, the rest is applied, and the exit code
+    is 1.
+  - The command refuses to prune all administrators, and --prune-tokens requires a tokens list.)";
 
 struct AccessApply : Command {
   std::string path;

@@ -383,7 +383,7 @@ TEST_F(CommandLineTest, EveryVerb_HasHelpWhoseExamplesParse) {
 TEST_F(CommandLineTest, Version_IsOneLine) {
   const Outcome outcome = Parse({"--version"});
   EXPECT_EQ(outcome.code(), ExitCode::kDone);
-  EXPECT_THAT(outcome.out, testing::MatchesRegex("quorumctl 0[.]10[.]0 [(]commit [^ ]+[)]\n"));
+  EXPECT_THAT(outcome.out, testing::MatchesRegex("quorumctl 0[.]11[.]0 [(]commit [^ ]+[)]\n"));
 }
 
 TEST(ParseTimeoutTest, Forms) {

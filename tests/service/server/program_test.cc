@@ -78,7 +78,7 @@ TEST_F(ProgramTest, HelpAndVersionAreNoErrors) {
   EXPECT_THAT(help.output, HasSubstr("quorumd format --data-dir=DIR"));
   const Result version = Run({"--version"});
   EXPECT_EQ(version.exit_code, 0);
-  EXPECT_THAT(version.output, testing::MatchesRegex("quorumd 0[.]10[.]0 [(]commit [^ ]+[)]\n"));
+  EXPECT_THAT(version.output, testing::MatchesRegex("quorumd 0[.]11[.]0 [(]commit [^ ]+[)]\n"));
 }
 
 TEST_F(ProgramTest, AVerbThatDoesNotExistIsUsage) {

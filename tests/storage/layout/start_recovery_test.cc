@@ -50,8 +50,8 @@ class StartRecoveryTest : public ::testing::Test {
   // Returns "sound", "absent", the damage of the replica, or the error of the store.
   std::string Recover() {
     const FatalOr<FoundStore> found = RecoverImage(image_, RecoveryBudget());
+    found_ = found.value_or(FoundStore());
     if (!found.has_value()) return found.error().reason + " " + found.error().message;
-    found_ = *found;
     return found_.store.replicas.empty() ? "absent" : replica().damage.value_or("sound");
   }
   const RecoveredReplica& replica() const { return found_.store.replicas.at(0); }

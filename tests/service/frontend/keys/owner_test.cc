@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "base/cleanup_policy.h"
+#include "base/key_hash.h"
 #include "base/log/control_record.h"
 #include "quorum/v1/log.pb.h"
 #include "service/rpc/call_error.h"
@@ -147,6 +149,7 @@ TEST(OwnerTest, HasNoKeyThatCouldBelongToAnotherPartition) {
   const PartitionId first = cluster.Create("cfg", false, 0, {}, /*partitions=*/4);
   for (int number = 0; number < 8; ++number) {
     v1::TxnRequest txn = KeyCluster::Batch("cfg", number, number + 1, 1);
+    txn.set_partition(PartitionOfKey(KeyPartitioner::kMurmur2, txn.puts(0).key(), 4));
     Owner& stranger = *txn.add_conditions()->mutable_if_owner();
     stranger.set_producer_id(kNamedProducerIds);
     stranger.set_producer_epoch(0);

@@ -271,7 +271,8 @@ TEST(MethodsTest, APlantedKeyFieldIsFound) {
   plant(txn.mutable_nested_type(v1::TxnRequest::Delete::descriptor()->index()), "range_end");
   google::protobuf::DescriptorPool pool;
   for (const auto* needed :
-       {google::protobuf::Duration::descriptor(), google::protobuf::Timestamp::descriptor()}) {
+       {google::protobuf::Any::descriptor(), google::protobuf::Duration::descriptor(),
+        google::protobuf::Timestamp::descriptor()}) {
     google::protobuf::FileDescriptorProto copy;
     needed->file()->CopyTo(&copy);
     ASSERT_NE(pool.BuildFile(copy), nullptr);
