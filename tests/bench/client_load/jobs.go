@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -66,7 +67,7 @@ func (l library) work(topic string, job loop.Job, p *loop.Progress) error {
 		return p.Calls(job, func(int) (int, error) {
 			table := must(l.client.Table(ctx, topic, 0, nil))
 			defer table.Close()
-			return table.Len()
+			return rowsOf(table.Len())
 		})
 	case "list":
 		return p.Calls(job, func(int) (int, error) {
@@ -82,6 +83,9 @@ func (l library) work(topic string, job loop.Job, p *loop.Progress) error {
 	}
 	return fmt.Errorf("%q is no verb", job.Verb)
 }
+
+// rowsOf also fits the library of 0.10.0 in --against, whose Len returns no error.
+func rowsOf(count int, failure ...error) (int, error) { return count, errors.Join(failure...) }
 
 func outlast(job loop.Job, p *loop.Progress, calls ...func(int) (int, error)) error {
 	var mutex sync.Mutex
