@@ -21,7 +21,7 @@ import case_report
 import generated_stubs
 import grpc
 import interface
-from key_data import ABANDONED, CHANGED, DAY, LEASES, KeyTopic, map_of
+from key_data import ABANDONED, CHANGED, DAY, LEASES, PREFIX, KeyTopic, map_of
 from local_cluster import wait_until
 from mixed_cluster import (
     BOOTSTRAP,
@@ -36,7 +36,7 @@ from mixed_cluster import (
     json_lines,
 )
 from release import LEVEL_SIX, LEVEL_ZERO, Release, part_of
-from secured_data import CLIENTS
+from secured_data import CLIENTS, tenants_topic
 from stamped import OPTIONS, Stamp, answer_of, connect, disconnect, reason_of
 from stored_data import PADDING
 
@@ -44,6 +44,7 @@ RELEASE = Release(sys.argv[1])
 QUORUMD, QUORUMCTL, LOOPBACK, CLOCK_BACK, DIE_AT_WRITE = (
     pathlib.Path(path).resolve() for path in sys.argv[2:])
 RECORDED = RELEASE.read("stopped")["time"]
+LEVEL = RELEASE.read("stopped").get("level", LEVEL_MIN)
 # The name of the first producer that stored_data.py binds.
 NAME = "first"
 # A restored topic has a new id, and its leaders have new epochs.
@@ -129,19 +130,29 @@ class DataCase(unittest.TestCase):
             self.assertGreater(int(created["topicId"]), int(old_id))
             self.assertEqual(self.ctl(f"tail {topic}:0 --until-end --linearizable -o json"), "")
 
+    def check_tokens(self, topic, recorded, may_reset):
+        page = recorded["page"]
+        for token, wanted in ("", recorded["entries"]), (page["token"], page["entries"]):
+            self.assertEqual(part_of(topic.entries(token), wanted), wanted)
+        for earlier in recorded["watches"]:
+            resumed = topic.watch(earlier)
+            self.assertEqual(resumed["map"], map_of(recorded["entries"]))
+        self.assertTrue(may_reset or not resumed["reset"])
+
     def check_keys(self, note):
         for name, recorded in note.get("keys", {}).items():
-            topic, page = KeyTopic(name), recorded["page"]
-            for token, wanted in ("", recorded["entries"]), (page["token"], page["entries"]):
-                self.assertEqual(part_of(topic.entries(token), wanted), wanted)
-            for earlier in recorded["watches"]:
-                resumed = topic.watch(earlier)
-                self.assertEqual(resumed["map"], map_of(recorded["entries"]))
+            topic = KeyTopic(name)
             # That log was never compacted, so only an unreadable token would lead to a reset.
-            if name == LEASES:
-                self.assertFalse(resumed["reset"])
+            self.check_tokens(topic, recorded, may_reset=name != LEASES)
             for commit in recorded.get("commits", []):
                 self.check_stamp_is_known(topic, commit["request"], commit["txn"])
+            self.check_limit(topic, recorded)
+
+    def check_limit(self, topic, recorded):
+        if "limit" in recorded:
+            with self.assertRaises(grpc.RpcError) as caught:
+                topic.call("Put", key=PREFIX + "large", value="x" * recorded["limit"])
+            self.assertEqual(reason_of(caught.exception), "QUOTA_EXCEEDED")
 
     def check_stamp_is_known(self, topic, request, txn):
         wanted = {"duplicate": True, "txn": txn}
@@ -176,6 +187,7 @@ class DataCase(unittest.TestCase):
             self.assertEqual(part_of(topic.entries(), wanted), wanted)
             (changed,) = [entry for entry in recorded["entries"] if entry.get("key") == CHANGED]
             self.check_version_is_refused(topic, changed["version"])
+            self.check_limit(topic, recorded)
             for entry in wanted:
                 if "key" in entry:
                     self.assertIn("entry", topic.call("Get", key=entry["key"]), entry)
@@ -251,8 +263,8 @@ class DataCase(unittest.TestCase):
         for node in nodes:
             # Without the other voters, a node is not ready.
             self.cluster.await_page(node, "/readyz" if nodes == NODES else "/livez")
-            wait_until(f"node {node} has format level {LEVEL_MIN}",
-                       lambda node=node: gauge(node, "format_level") == LEVEL_MIN, pause=0.05)
+            wait_until(f"node {node} has format level {LEVEL}",
+                       lambda node=node: gauge(node, "format_level") == LEVEL, pause=0.05)
 
     def check_stored(self, note):
         self.check_answers(note)
@@ -498,6 +510,8 @@ if RELEASE.has("secured"):
                 for command, recorded in self.note["answers"].items():
                     found = json_lines(admin.insist(command))
                     self.assertEqual(part_of(found, recorded), recorded, command)
+                if "keys" in self.note:
+                    self.check_tokens(tenants_topic(self.programs), self.note["keys"], False)
                 missing = []
                 for command, facts in self.note["calls"].items():
                     found = interface.command_facts(self.programs, command)
@@ -505,7 +519,8 @@ if RELEASE.has("secured"):
                 pages = interface.page_facts()
                 missing += [fact for fact in self.note["pages"] if fact not in pages]
                 self.assertEqual(missing, [])
-                self.check_prefixes_await_the_upgrade(admin)
+                if LEVEL < 8:
+                    self.check_prefixes_await_the_upgrade(admin)
                 self.cluster.stop()
 
         def check_prefixes_await_the_upgrade(self, admin):

@@ -1,21 +1,22 @@
 """The tests of one recorded release. The BUILD file in its folder calls the macro."""
 
 # The programs of this release must keep working, and ./dev qualify upgrades from it.
-NEWEST = "eef48af"
+NEWEST = "01f7577"
 
-# Its C++ sources below client/examples. examples_test.py fails if one is missing.
-_CPP_EXAMPLES = [
-    "bazel/append.cc",
-    "cpp/admin.cc",
-    "cpp/consume.cc",
-    "cpp/consumer.cc",
-    "cpp/controller.cc",
-    "cpp/keys.cc",
-    "cpp/lock.cc",
-    "cpp/member.cc",
-    "cpp/producer.cc",
-    "cpp/scheduler.cc",
-]
+# Its C++ sources below client/examples, each with exactly the deps that its own BUILD file named.
+# examples_test.py fails if one is missing.
+_CPP_EXAMPLES = {
+    "bazel/append.cc": ["//client:bootstrap", "//client:producer", "//client:quorum_client"],
+    "cpp/admin.cc": ["//client"],
+    "cpp/consume.cc": ["//client"],
+    "cpp/consumer.cc": ["//client", "//service/base:basics"],
+    "cpp/controller.cc": ["//client"],
+    "cpp/keys.cc": ["//client"],
+    "cpp/lock.cc": ["//client"],
+    "cpp/member.cc": ["//client"],
+    "cpp/producer.cc": ["//client", "//service/base:basics"],
+    "cpp/scheduler.cc": ["//client"],
+}
 
 _PROGRAMS = [
     "//service/server:quorumd",
@@ -49,14 +50,8 @@ def _cpp_example(path):
         name = name,
         testonly = True,
         srcs = [name + ".cc"],
-        deps = [
-            "//client",
-            "//proto/quorum/v1:key",
-            "//base:basics",
-            "//service/base:basics",
-            "@system//:absl_strings",
-            "@system//:grpc++",
-        ],
+        features = ["layering_check"],
+        deps = _CPP_EXAMPLES[path],
     )
     return ":" + name
 

@@ -147,6 +147,7 @@ COMMANDS = [
     "quorumctl list flags --at=now -o json",
     "quorumctl undo flags web/color --since=1d -o json",
     "quorumctl undo flags web/color --since=1d --until=now --dry-run -o json",
+    "quorumctl undo flags web/color --since=1d --until=now --keep-new -o json",
     "quorumctl undo flags web/color --since=1d --until=now -o json",
     # Consumer groups, prefixes and protection.
     "quorumctl append --create signups:0 ada -o json",
@@ -158,6 +159,8 @@ COMMANDS = [
     "quorumctl topic create tenants --keys --partitions=8 --by-prefix -o json",
     "quorumctl put tenants acme/db1 small -o json",
     "quorumctl get tenants acme/db1 -o json",
+    "quorumctl topic alter tenants --config=tenant.bytes=200 -o json",
+    "quorumctl put tenants acme/db2 refused -o json",
     "quorumctl topic alter tenants --config=deletion.protection=true -o json",
     "quorumctl topic delete tenants -o json",
     "quorumctl topic alter tenants --config=deletion.protection=false -o json",
@@ -171,6 +174,7 @@ COMMANDS = [
     "quorumctl topic trim events:0 --before=3 -o json",
     "quorumctl read events:0 --from=0 --linearizable -o json",
     "quorumctl read orders:0 --max=2 --linearizable -o json",
+    "quorumctl read orders:0 --max=2 --stale-ok -o json",
     "quorumctl topic create owners --config=cleanup.policy=compact -o json",
     "quorumctl append owners:0 --key=k1 v1 -o json",
     "quorumctl table owners:0 -o json",
@@ -178,6 +182,7 @@ COMMANDS = [
     "quorumctl snapshot download owners:0 --to=state -o json",
     "quorumctl backup orders --to=backup -o json",
     "quorumctl verify backup -o json",
+    "quorumctl verify backup orders -o json",
     "quorumctl restore orders --from=backup --as=copy -o json",
     "quorumctl quorum alter orders:1 --replicas=1,2 --wait -o json",
     "quorumctl node drain 3 -o json",
@@ -307,7 +312,6 @@ def cluster_facts(programs: Programs, commands: list[str]) -> tuple[list[list[st
     """Founds a cluster, and returns the facts of each command, and then those of the pages."""
     with MixedCluster(programs.folder) as cluster:
         cluster.found(programs)
-        programs.insist("quorumctl cluster upgrade")
         fold_catalog(programs)
         results: list[list[str]] = []
         created: list[Any] = []

@@ -6,6 +6,7 @@ data_test.py reads the notes. The note of a topic has these members:
   watches  resume tokens, each with the map that its watcher had
   stale    an earlier version of the key CHANGED
   commits  stamped writes, each with its response; only from 0.6.0 on
+  limit    its `tenant.bytes`; only from format level 8 on
 """
 
 import base64
@@ -23,6 +24,7 @@ STAMPED = "stamped"
 # Its lease is running when the nodes stop, so a later release must end it.
 ABANDONED = "abandoned"
 DAY = {"seconds": 86400}
+TENANT_BYTES = 65_536
 
 
 def map_of(entries: list[Any]) -> dict[str, str]:
@@ -67,6 +69,11 @@ class KeyTopic:
         rest = self.entries(page["nextPageToken"]) if "nextPageToken" in page else []
         return [*page.get("entries", []), *rest]
 
+    def listing(self) -> dict[str, Any]:
+        """The members `entries` and `page` of a note."""
+        token = self.call("List", prefix=PREFIX, page_size=2)["nextPageToken"]
+        return {"entries": self.entries(), "page": {"token": token, "entries": self.entries(token)}}
+
     def watch(self, earlier: Any = None) -> Any:
         """Resumes an earlier result of this method, if any, and reads until `synced`."""
         earlier = earlier or {"token": "", "map": {}}
@@ -96,9 +103,10 @@ class KeyRecorder:
         programs.insist(f"quorumctl topic create {LEASES} --leases --replicas=3")
         # All keys below PREFIX share a partition, where no other partitioner would find them.
         programs.insist(f"quorumctl topic create {TENANTS} --keys --partitions=4 --replicas=3 "
-                        "--config=key.partitioner=prefix")
+                        f"--config=key.partitioner=prefix,tenant.bytes={TENANT_BYTES}")
         self._topics = {name: KeyTopic(name) for name in (KEYS, LEASES, TENANTS)}
         self._notes: dict[str, Any] = {name: {"watches": []} for name in self._topics}
+        self._notes[TENANTS]["limit"] = TENANT_BYTES
         for topic in self._topics.values():
             for number in range(6):
                 topic.call("Put", key=f"{PREFIX}{number}", value="v" * number)
@@ -140,8 +148,6 @@ class KeyRecorder:
 
     def note(self) -> dict[str, Any]:
         for name, topic in self._topics.items():
-            token = topic.call("List", prefix=PREFIX, page_size=2)["nextPageToken"]
-            self._notes[name] |= {"entries": topic.entries(),
-                                  "page": {"token": token, "entries": topic.entries(token)}}
+            self._notes[name] |= topic.listing()
         self._topics[LEASES].call("Put", key=ABANDONED, value="", ttl={"seconds": 10})
         return self._notes

@@ -170,6 +170,8 @@ class MixedCluster:
         self._environment = {**os.environ, **(environment or {})}
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
         self._delayed = False
+        # Those with which each node has started last.
+        self.programs: dict[int, Programs] = {}
 
     def __enter__(self) -> MixedCluster:
         return self
@@ -235,6 +237,7 @@ class MixedCluster:
                 *self.address_flags("", address(node)), f"--http-address=127.0.0.1:720{node}"]
 
     def spawn(self, programs: Programs, node: int) -> None:
+        self.programs[node] = programs
         # The catalog is folded early, so that its images are tested too.
         words = [*self.serve_words(node), "--metadata-segment-bytes=1024",
                  "--replace-after-ms=3000"]

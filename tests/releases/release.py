@@ -57,8 +57,8 @@ class Release:
         return parent
 
 
-# The only release of format level 0, and the last one below level 7.
-LEVEL_ZERO, LEVEL_SIX = Release("063c612"), Release("5f5cf77")
+# The only release of format level 0, and the last ones of the levels 6 and 7.
+LEVEL_ZERO, LEVEL_SIX, LEVEL_SEVEN = Release("063c612"), Release("5f5cf77"), Release("eef48af")
 
 
 def part_of(found: Any, recorded: Any) -> Any:

@@ -4,16 +4,20 @@ data_test.py reads the note. It has these members:
   answers  commands of the administrator, with the JSON that they print
   calls    commands of other principals, with their facts (interface.py)
   pages    the facts of the pages and metrics of secured nodes
+  keys     a note of key_data.py that a tenant has made; only from format level 8 on
 
 The archive has the directories of killed nodes, the certificates, the tokens and a context. Its
 keys are those of this test cluster alone. No token expires within a hundred years.
 """
 
 import shutil
+from typing import Any
 
 import interface
+from key_data import PREFIX, TENANTS, KeyTopic
 from mixed_cluster import BOOTSTRAP, Programs, SecuredCluster, json_lines
 from release import Release
+from stamped import certificate_of, disconnect, open_channel
 from stored_data import DIRECTORIES
 
 CLIENTS = ("shop", "revoked")
@@ -29,12 +33,17 @@ FIRST_CHANGES = [
     "access grant jwt:system:serviceaccount:shop:api fence shop.orders",
     "quota set cn:shop --write-bytes-per-second=10MiB --calls-max=100",
     "quota set --topic='shop.*' --partitions-max=4",
+    f"topic create {TENANTS} --keys --by-prefix --replicas=3",
+    f"put {TENANTS} other/secret value",
+    f"access grant cn:shop read '{TENANTS}/{PREFIX}*'",
+    f"access grant cn:revoked read '{TENANTS}/100%/*'",
 ]
 # These are only in its log.
 LAST_CHANGES = [
     "access grant token:lasting observe",
     "access revoke cn:revoked read shop.orders",
     "token delete deleted",
+    f"access grant cn:shop write '{TENANTS}/{PREFIX}*'",
 ]
 ANSWERS = [
     "quorumctl access list -o json",
@@ -52,7 +61,25 @@ CALLS = [
     "quorumctl append shop.orders:0 refused -o json --tls-dir=trust --token-file=reports.token",
     "quorumctl offsets private:0 -o json --tls-dir=trust --token-file=lasting.token",
     "quorumctl context list -o json",
+    *(f"quorumctl {words} -o json --tls-dir=pki/shop" for words in (
+        f"get {TENANTS} {PREFIX}1", f"put {TENANTS} {PREFIX}new value",
+        f"get {TENANTS} other/secret", f"put {TENANTS} other/secret refused", f"list {TENANTS}",
+        f"tail {TENANTS} --until-end")),
+    f"quorumctl list {TENANTS} --prefix=100%/ -o json --tls-dir=pki/revoked",
 ]
+
+
+def tenants_topic(programs: Programs) -> KeyTopic:
+    """The calls are those of cn:shop, which is confined to PREFIX."""
+    return KeyTopic(TENANTS, open_channel(credentials=certificate_of(programs.folder / "pki/shop")))
+
+
+def _store_tenant(programs: Programs) -> dict[str, Any]:
+    topic, watches = tenants_topic(programs), []
+    for number in range(4):
+        programs.insist(f"quorumctl put {TENANTS} {PREFIX}{number} value --tls-dir=pki/shop")
+        watches.append(topic.watch())
+    return topic.listing() | {"watches": watches}
 
 
 def record_secured(release: Release, programs: Programs) -> None:
@@ -73,10 +100,12 @@ def record_secured(release: Release, programs: Programs) -> None:
         for words in LAST_CHANGES:
             admin.output(f"quorumctl {words}")
         answers = {command: json_lines(admin.output(command)) for command in ANSWERS}
+        keys = _store_tenant(programs)
+        disconnect()
         cluster.kill()
         tokens = [f"{name}.token" for name in TOKENS]
         release.pack("secured", folder, [*DIRECTORIES, "pki", "trust", "config", *tokens])
         cluster.start(programs)
         calls = {command: interface.command_facts(programs, command) for command in CALLS}
-        note = {"answers": answers, "calls": calls, "pages": interface.page_facts()}
+        note = {"answers": answers, "calls": calls, "pages": interface.page_facts(), "keys": keys}
     release.write("secured", note)

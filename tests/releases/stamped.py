@@ -4,6 +4,7 @@
 """
 
 import dataclasses
+import pathlib
 from typing import Any
 
 import grpc
@@ -43,6 +44,11 @@ def open_channel(addresses: str = BOOTSTRAP,
         channel = grpc.secure_channel(target, credentials, options)
     _CHANNELS.append(channel)
     return channel
+
+
+def certificate_of(folder: pathlib.Path) -> grpc.ChannelCredentials:
+    return grpc.ssl_channel_credentials(
+        *((folder / name).read_bytes() for name in ("ca.crt", "tls.key", "tls.crt")))
 
 
 def disconnect() -> None:

@@ -16,6 +16,7 @@ data_test.py reads the notes. A note has these members:
   history    commands, with the past writes that they print; only from format level 6 on
   protected  topics that cannot be deleted; only from format level 7 on
   groups     consumers, with the records after their stored positions; only from 0.9.0 on
+  level      the format level; only from level 8 on
   time       of the recording, in seconds since 1970
 """
 
@@ -65,6 +66,7 @@ class Recorder:
     def record(self) -> None:
         with self._cluster:
             self._cluster.found(self._programs)
+            self._note["level"] = json.loads(self._ctl("cluster describe -o json"))["formatLevel"]
             self._keep_merged_series()
             self._store_logs()
             self._store_short_logs()

@@ -4,16 +4,19 @@ exactly these differences, and an entry that no longer applies is an error."""
 import pathlib
 
 # Facts of interface.json, each with the one that replaces it.
-FACTS: dict[str, str] = {
-    "--compress-batches has the default true": "--compress-batches has the default false",
-    "quorumctl consume --batch has the default 1000": "quorumctl consume --batch has the default 1",
-}
+FACTS: dict[str, str] = {}
 # Edits of source.tar.gz that today's libraries need: the path, the old text and the new one.
 EDITS: list[tuple[str, str, str]] = [
-    ("client/examples/go/keys/main.go", "&quorum.PutOptions{IfAbsent: true}",
-     "&quorum.PutOptions{If: quorum.IfAbsent()}"),
-    ("client/go/kv_example_test.go", "&quorum.PutOptions{IfVersion: entry.Version}",
-     "&quorum.PutOptions{If: quorum.IfVersion(entry.Version)}"),
+    # Go's Machine.View and the reads of a Table return errors.
+    *(("client/examples/go/locks/main.go", *edit) for edit in (
+        ('View(func() { held = s.state.Leases[r.PathValue("lock")] })',
+         'View(func() error { held = s.state.Leases[r.PathValue("lock")]; return nil })'),
+        ("View(func() {\n", "View(func() error {\n"),
+        ("\t\t})\n\t\tif overdue {", "\t\t\treturn nil\n\t\t})\n\t\tif overdue {"))),
+    *(("client/go/example_test.go", *edit) for edit in (
+        ('_, decided := state.Get("shard-2")', '_, decided, _ := state.Get("shard-2")'),
+        ("range state.All()", "range must(state.All())"),
+        ("table.State().Position", "must(table.State()).Position"))),
 ]
 
 

@@ -5,7 +5,7 @@ usage: upgrade_test.py OLD_QUORUMD OLD_QUORUMCTL QUORUMD QUORUMCTL [ROUND_TRIP_M
 
 The cluster rolls forward, back, forward again, and through `cluster upgrade`. Old programs of the
 same format level return once more at the end. A secured cluster takes the same way, and so does one
-that begins at format level 6.
+that begins at format level 7.
 """
 
 import collections
@@ -16,6 +16,7 @@ import sys
 import tempfile
 import threading
 import unittest
+from functools import partial
 
 import case_report
 import generated_stubs
@@ -26,7 +27,6 @@ from local_cluster import WAIT_SECONDS, wait_until
 from mixed_cluster import (
     BOOTSTRAP,
     COMPRESSING,
-    LEVEL_MIN,
     NODES,
     MixedCluster,
     Programs,
@@ -34,8 +34,17 @@ from mixed_cluster import (
     address,
     json_lines,
 )
-from release import LEVEL_SIX, part_of
-from stamped import PASSING, Stamp, connect, disconnect, info_of, open_channel, reason_of
+from release import LEVEL_SEVEN, part_of
+from stamped import (
+    PASSING,
+    Stamp,
+    certificate_of,
+    connect,
+    disconnect,
+    info_of,
+    open_channel,
+    reason_of,
+)
 from stored_frames import COMPRESSED, PLAIN, await_forms
 
 PATHS = [pathlib.Path(path).resolve() for path in sys.argv[1:5]]
@@ -55,6 +64,15 @@ def records_of(message):
     for batch in message.records.batches:
         for record in batch.records:
             yield batch.base_offset + record.offset_delta, record.value
+
+
+def values_of(keys, batch):
+    """The values of a Batch's Gets. The list is empty if an operation has to be repeated."""
+    results = [result for message in keys.stub.Batch(batch, timeout=WAIT_SECONDS)
+               for result in message.results]
+    codes = {result.error.code for result in results if result.HasField("error")}
+    assert codes <= {code.value[0] for code in PASSING}, results
+    return [] if codes else [result.get.entry.value for result in results]
 
 
 class Client(threading.Thread):
@@ -266,19 +284,22 @@ class UpgradeTest(unittest.TestCase):
         with self.assertRaises(grpc.RpcError) as caught:
             self.fenced.append(self.connect(), b"fenced")
         self.assertEqual(reason_of(caught.exception), "PRODUCER_FENCED")
-        self.check_owner_is_not_dropped()
+        self.check_batches(step)
         count = sum(len(writer.records) for writer in self.writers)
         print(f"\n  {step}: {count} records acknowledged", end="", flush=True)
 
-    def check_owner_is_not_dropped(self):
-        """A build that lacks `if_owner` refuses it, both as the called node and as the leader."""
-        stranger = {"if_owner": {"producer_id": 1 << 62, "producer_epoch": 0}}
-        for node in NODES:
+    def check_batches(self, step):
+        """A node with today's programs serves a Batch, whichever programs the leader has."""
+        from quorum.v1 import key_pb2
+
+        for node in (node for node in NODES if self.cluster.programs[node] is self.new):
             keys = KeyTopic("puts", open_channel(address(node), self.credentials()))
-            with self.assertRaises(grpc.RpcError) as caught:
-                keys.call("Txn", conditions=[stranger], puts=[{"key": "fenced", "value": "v"}])
-            self.assertIn(reason_of(caught.exception), ("INVALID_REQUEST", "CONDITION_FAILED"))
-            self.assertEqual(info_of(caught.exception).metadata["outcome"], "refused")
+            names = [f"batch/{node}/{number}" for number in range(4)]
+            for verb, fields in ("put", {"value": step}), ("get", {}):
+                request = key_pb2.BatchRequest(operations=[
+                    {verb: {"topic": "puts", "key": name, **fields}} for name in names])
+                values = wait_until(f"a Batch at node {node}", partial(values_of, keys, request))
+            self.assertEqual(values, [step] * len(names))
 
     def roll(self, programs, direction, nodes, killed=None):
         for node in nodes:
@@ -390,9 +411,8 @@ class UpgradeTest(unittest.TestCase):
         self.cluster.found(self.old)
 
     def roll_forward_back_and_forward(self):
-        level = max(self.level(), LEVEL_MIN)
+        level = self.level()
         self.roll(self.new, "forward", NODES[:1])
-        wait_until(f"format level {level}", lambda: self.level() == level, pause=0.1)
         self.replace_disk(self.old, 3)
         self.roll(self.new, "forward", NODES[1:])
         self.await_form(self.new)
@@ -420,9 +440,8 @@ class UpgradeTest(unittest.TestCase):
             self.start_old_nodes()
             self.start_load()
             self.work("old programs")
-            first = self.level()
+            first, old_max = self.level(), self.describe()["nodes"][0]["formatLevelMax"]
             self.roll_forward_back_and_forward()
-            rolled = self.level()
             self.new.insist("quorumctl cluster upgrade")
             self.work("cluster upgrade")
             self.roll(self.new, "restarted", NODES[:1], killed=1)
@@ -434,7 +453,7 @@ class UpgradeTest(unittest.TestCase):
             self.assertEqual({node["formatLevelMax"] for node in self.describe()["nodes"]}, {last})
             print(f"\n  format level {first} to {last}", end="")
             self.cluster.stop()
-            if last == rolled:
+            if last == old_max:
                 self.cluster.start(self.old)
                 self.check_records()
                 self.check_keys()
@@ -447,14 +466,14 @@ class UpgradeTest(unittest.TestCase):
         print()
 
 
-class LevelSixTest(UpgradeTest):
+class LevelSevenTest(UpgradeTest):
     """The old programs run on the recorded directories of a cluster that was never upgraded."""
 
     def start_old_nodes(self):
-        self.recorded = LEVEL_SIX.read("stopped")["answers"]
-        LEVEL_SIX.unpack("stopped", self.old.folder)
+        self.recorded = LEVEL_SEVEN.read("stopped")["answers"]
+        LEVEL_SEVEN.unpack("stopped", self.old.folder)
         self.cluster.start(self.old)
-        self.assertEqual(self.level(), 6)
+        self.assertEqual(self.level(), 7)
         # With its two replicas, this topic would lose its majority with a replaced disk.
         self.old.insist("quorumctl quorum alter moved --replicas=1,2,3 --wait")
 
@@ -477,12 +496,12 @@ class SecuredUpgradeTest(UpgradeTest):
         self.cluster = SecuredCluster(self.old.folder)
 
     def credentials(self, reader=False):
-        root, key, certificate = ((self.old.folder / "pki/app" / name).read_bytes()
-                                  for name in ("ca.crt", "tls.key", "tls.crt"))
+        folder = self.old.folder / "pki/app"
         if not reader:
-            return grpc.ssl_channel_credentials(root, key, certificate)
+            return certificate_of(folder)
         return grpc.composite_channel_credentials(
-            grpc.ssl_channel_credentials(root), grpc.access_token_call_credentials(self.token))
+            grpc.ssl_channel_credentials((folder / "ca.crt").read_bytes()),
+            grpc.access_token_call_credentials(self.token))
 
     def start_load(self):
         self.token = self.old.output("quorumctl token create reader").strip()

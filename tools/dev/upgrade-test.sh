@@ -14,7 +14,7 @@ usage: ./dev upgrade-test (COMMIT | --old=DIR) [--new=DIR] [--rtt-ms=MS] [--new-
 
 Rolls a loaded cluster from the programs of COMMIT to those of this tree, back, forward again, and
 through quorumctl cluster upgrade. Then checks every acknowledged record on every node. A second
-cluster takes the same way with mTLS and ACLs, and a third begins with data of format level 6.
+cluster takes the same way with mTLS and ACLs, and a third begins with data of format level 7.
 
 COMMIT is the newest release, or a later commit. Its own ./dev release builds it once, into
 ~/.cache/quorum-programs.

@@ -43,7 +43,7 @@ def start_old_cluster(story: Story) -> None:
     with story.step("start the manifests of the last release"):
         space.write_values(VALUES)
         old = manual.unpack_last_release(space.folder / "old")
-        space.run(f"""bash {old}/render.sh {old}/kubernetes -f values.yaml
+        space.run(f"""bash {old}/render.sh {old}/kubernetes -f values.yaml --set tls.generate=false
                       kubectl apply -f {old}/kubernetes/""")
         story.nodes.await_whole(3)
         story.nodes.ctl("topic create orders --partitions=6 --replicas=3")

@@ -25,7 +25,8 @@ def tell_plain(story: Story) -> None:
     with story.step("install the last release"):
         write_values(story)
         old = manual.unpack_last_release(story.space.folder / "old")
-        story.space.run(f"helm install quorum {old}/chart -f values.yaml --wait --wait-for-jobs")
+        story.space.run(f"helm install quorum {old}/chart -f values.yaml --set tls.generate=false "
+                        "--wait --wait-for-jobs")
         start_client(story.space, "quorum")
     survive(story, f"{UPGRADE} -f values.yaml --set tls.generate=false")
 
@@ -38,8 +39,7 @@ def tell_secured(story: Story) -> None:
         old = manual.unpack_last_release(space.folder / "old")
         space.follow("Make the certificates")
         install = manual.blocks()["Install with your certificate", 0].commands
-        space.run(install.replace("deploy/chart", f"{old}/chart")
-                  + ",tls.jwt.issuer=https://kubernetes.default.svc")
+        space.run(install.replace("deploy/chart", f"{old}/chart"))
         space.follow("Connect a pod with its service account")
     survive(story, f"{UPGRADE} --reuse-values")
 

@@ -1,4 +1,4 @@
-"""A Helm release of the last version, which has no TLS, is upgraded and rolled back under load."""
+"""A Helm release of the last version without TLS is upgraded and rolled back under load."""
 
 import manual
 from namespace import expect, wait_until
@@ -11,12 +11,13 @@ def tell(story: Story) -> None:
     with story.step("install the last release"):
         space.write_values({"profile": "small", "topics": [{"name": "orders"}]} | manual.LITTLE)
         old = manual.unpack_last_release(space.folder / "old")
-        space.run(f"helm install quorum {old}/chart -f values.yaml --wait --wait-for-jobs")
+        space.run(f"helm install quorum {old}/chart -f values.yaml --set tls.generate=false "
+                  "--wait --wait-for-jobs")
         nodes.await_whole(3)
         story.start_load()
     with story.step("an upgrade without the value changes nothing"):
         before = nodes.uids()
-        for flags in ("-f values.yaml", "--reset-then-reuse-values", ""):
+        for flags in ("-f values.yaml", "--reset-values"):
             space.refused(f"helm upgrade quorum deploy/chart {flags}", "tls.generate=false")
         expect(nodes.uids() == before, "a pod was replaced")
         space.refused("kubectl get secret quorum-tls", "NotFound")

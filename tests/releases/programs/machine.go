@@ -70,5 +70,5 @@ func main() {
 	machine, err := client.Machine(ctx, "locks", 0, state, nil)
 	check(err)
 	check(machine.Sync(ctx))
-	machine.View(func() { check(json.NewEncoder(os.Stdout).Encode(state.Leases)) })
+	check(machine.View(func() error { return json.NewEncoder(os.Stdout).Encode(state.Leases) }))
 }

@@ -7,8 +7,8 @@ import quorum_client as quorum
 
 with quorum.connect(sys.argv[1]) as client, client.producer() as producer:
     error = producer.send("orders", "x" * 2_000_000).exception()
-    # The library logs a lost record after one second, unless a flush comes first.
+    # The library logs a lost record after one second, unless a close comes first.
     time.sleep(1.5)
-    producer.flush(check=False)
+    producer.close(check=False)
     assert isinstance(error, quorum.RefusedError)
     print(error.reason)
