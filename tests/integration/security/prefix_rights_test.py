@@ -19,7 +19,6 @@ from gate_support import (
     call,
     commit,
     end_of,
-    grant,
     must,
     new_commit,
 )
@@ -35,8 +34,7 @@ from history_case import (
     writes,
 )
 from key_case import KEYS, KIB, Keys, puts
-from secure_cluster import ANONYMOUS
-from tenant_case import BY_PREFIX, TenantCase
+from tenant_case import TenantCase
 
 FOREIGN = ("", "acme", "acme2/k", "/acme/k", "ACME/k", "beta/k", "beta/acme/k")
 CONDITIONS = ({"if_version": "1-1-1"}, {"if_value": "v"}, {"if_binary_value": b"v"},
