@@ -74,14 +74,18 @@ class AccessApplyTest(QuorumctlCase):
             self.assertEqual({held[f"cn:t{number}"] for number in range(3000)}, {2})
         self.assertEqual((len(moving.stdout.readlines()), moving.wait()), (12_000, 0))
 
-    def test_a_full_cluster_takes_other_principals_quotas_and_administrators(self) -> None:
+    def test_a_full_cluster_takes_other_principals_and_administrators(self) -> None:
         room = LIMIT - len(self.administrators) - 1
         for name in ("a", "b"):
             own = [{"principal": f"cn:{name}", "role": "read", "topic": f"t{number}"}
                    for number in range(room - 7000)]
             deputy = {"principal": f"cn:deputy-{name}", "role": "admin"}
-            quotas = [{"principal": f"cn:{name}{number}", "callsMax": 9} for number in range(LIMIT)]
-            self.apply([*tenants(3500, "t", name), *own, deputy], quotas=quotas)
+            self.apply([*tenants(3500, "t", name), *own, deputy])
+
+    def test_a_full_cluster_takes_other_quotas(self) -> None:
+        for name in ("a", "b"):
+            self.apply([], quotas=[{"principal": f"cn:{name}{number}", "callsMax": 9}
+                                   for number in range(LIMIT)])
 
     def test_a_state_above_the_limit_changes_nothing(self) -> None:
         self.apply(tenants(3000, "old"))
