@@ -5,6 +5,7 @@ import static java.util.Objects.requireNonNull;
 import com.google.protobuf.ByteString;
 import io.quorum.client.internal.Checks;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
 import java.util.SortedMap;
@@ -16,6 +17,9 @@ import java.util.SortedMap;
  * <p>A false condition throws {@link ConflictException}. A write throws {@link
  * UnknownOutcomeException} if its time ends after it was sent. If a node is lost during the call,
  * that can also happen to a write with {@code ifAbsent} or {@code ifValue}.
+ *
+ * <p>Concurrent gets and writes share calls of {@code KeyService.Batch}, for which they wait a
+ * millisecond at most. Each keeps its own outcome and timeout.
  *
  * <p>A client has at most 64 concurrent stamped writes in a topic, and further ones wait.
  */
@@ -37,6 +41,20 @@ public interface KV {
   /** Reads a key in UTF-8. */
   default Optional<Entry> get(String key) {
     return get(Checks.utf8("key", key));
+  }
+
+  /**
+   * Reads any number of keys with few calls, and returns their entries in the order of the keys.
+   * Each is an ordinary {@link #get} with its own timeout, so together they form no snapshot.
+   *
+   * @throws RefusedException if any get fails
+   */
+  List<Optional<Entry>> getMany(List<ByteString> keys);
+
+  /** Reads keys in UTF-8. */
+  default List<Optional<Entry>> getMany(Collection<String> keys) {
+    return getMany(
+        requireNonNull(keys, "keys").stream().map(key -> Checks.utf8("key", key)).toList());
   }
 
   /**

@@ -25,6 +25,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -35,6 +36,37 @@ import org.junit.jupiter.api.function.Executable;
 /** The API with a real node. tests/faults has the cases with faults. */
 @EnabledIfEnvironmentVariable(named = "QUORUMD", matches = ".+")
 class DevNodeTest extends DevNodeFixture {
+  @Test
+  void concurrentCallsKeepTheirOwnOutcomes() throws Exception {
+    client.createTopic(topic, 4, Map.of("cleanup.policy", "compact", "key.partitioner", "murmur2"));
+    KV kv = client.kv(topic);
+    var absent = WriteOptions.builder().ifAbsent().build();
+    var names = new ArrayList<String>();
+    var claims = new ArrayList<Future<Boolean>>();
+    for (int caller = 0; caller < 200; caller++) {
+      String key = "k" + caller / 2;
+      claims.add(
+          ScriptedKeys.start(() -> {
+            assertThrows(RefusedException.class, () -> kv.partition(9).get(key));
+            try {
+              return kv.put(key, key, absent).version().equals(kv.get(key).get().version());
+            } catch (ConflictException lost) {
+              return false;
+            }
+          }));
+    }
+    for (int key = 0; key < 100; key++) {
+      assertTrue(claims.get(2 * key).get() ^ claims.get(2 * key + 1).get());
+    }
+    for (int key = 0; key < 1000; key++) {
+      names.add("k" + key);
+    }
+    var values = kv.getMany(names).stream().map(one -> one.map(KV.Entry::value));
+    assertEquals(
+        names.stream().map(key -> Optional.of(key).filter(low -> low.length() < 4)).toList(),
+        values.map(one -> one.map(ByteString::toStringUtf8)).toList());
+  }
+
   private static final Map<String, String> LEASES =
       Map.of("cleanup.policy", "compact", "key.partitioner", "murmur2", "key.leases", "true");
 

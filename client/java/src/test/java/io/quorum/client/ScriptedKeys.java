@@ -12,6 +12,8 @@ import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
 import io.quorum.v1.AwaitTurnRequest;
 import io.quorum.v1.AwaitTurnResponse;
+import io.quorum.v1.BatchRequest;
+import io.quorum.v1.BatchResponse;
 import io.quorum.v1.CommitRequest;
 import io.quorum.v1.CommitResponse;
 import io.quorum.v1.CommitServiceGrpc;
@@ -63,6 +65,9 @@ final class ScriptedKeys {
 
   // The leaders of the first partitions in a topic's description. Null denies the description.
   volatile @Nullable List<Integer> leaders = List.of();
+  // Unless a test holds the batches, their operations appear in the queues of the unary calls.
+  volatile boolean holdsBatches;
+  final BlockingQueue<Asked<BatchRequest, BatchResponse>> batches = new LinkedBlockingQueue<>();
   final AtomicInteger descriptions = new AtomicInteger();
   final AtomicInteger producers = new AtomicInteger();
   final BlockingQueue<Asked<GetKeyRequest, GetKeyResponse>> gets = new LinkedBlockingQueue<>();
@@ -99,6 +104,16 @@ final class ScriptedKeys {
       @Override
       public void get(GetKeyRequest request, StreamObserver<GetKeyResponse> answers) {
         gets.add(asked(node, request, answers));
+      }
+
+      @Override
+      public void batch(BatchRequest request, StreamObserver<BatchResponse> answers) {
+        var batch = asked(node, request, answers);
+        if (holdsBatches) {
+          batches.add(batch);
+        } else {
+          new ScriptedBatch(batch).dealTo(ScriptedKeys.this);
+        }
       }
 
       @Override

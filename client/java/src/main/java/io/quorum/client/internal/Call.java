@@ -12,7 +12,7 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** One gRPC call of the library, under a {@link Watchdog}. */
-final class Call<Q, R> {
+final class Call<Q, R> implements UnaryCall.Attempt {
   /** A caller that has waited this much longer than it expects causes a probe of its node. */
   static final long LATE_MS = 250;
 
@@ -53,6 +53,12 @@ final class Call<Q, R> {
     connection.cluster.credentials.authorize(headers, loop.workers());
     call.start(new Events(), headers);
     call.request(1);
+  }
+
+  static <Q, R> Call<Q, R> withDeadline(
+      Connection connection, MethodDescriptor<Q, R> method, long deadlineMs, Listener<R> listener) {
+    var options = CallOptions.DEFAULT.withDeadlineAfter(deadlineMs, MILLISECONDS);
+    return new Call<>(connection, method, options, listener);
   }
 
   /**
@@ -99,7 +105,7 @@ final class Call<Q, R> {
    * An overloaded node refuses only calls with a deadline, and judges their wait by it. So the
    * deadline is close to the limit, except where the watchdog would extend that for a slow link.
    */
-  private static long slackMs(Connection connection, int requestBytes) {
+  static long slackMs(Connection connection, int requestBytes) {
     long congestedAt = Math.max(connection.traffic.congestedAt(), connection.cluster.congestedAt);
     boolean slow = Time.now() - congestedAt < SLOW_LINK_SLACK_MS;
     return (slow ? SLOW_LINK_SLACK_MS : SLACK_MS) + connection.traffic.uploadMsMax(requestBytes);
@@ -149,8 +155,19 @@ final class Call<Q, R> {
     return open;
   }
 
+  @Override
+  public Connection connection() {
+    return connection;
+  }
+
+  @Override
+  public boolean isSent() {
+    return true;
+  }
+
   /** Ends the call without telling the listener. */
-  void cancel() {
+  @Override
+  public void cancel() {
     detach();
     if (open) {
       open = false;

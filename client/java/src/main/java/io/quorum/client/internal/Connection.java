@@ -41,6 +41,7 @@ final class Connection {
 
   private final ManagedChannel channel;
   private @Nullable AppendPipeline appends;
+  private @Nullable CallGatherer gatherer;
   private boolean probing;
   private boolean retired;
 
@@ -59,6 +60,13 @@ final class Connection {
       appends = new AppendPipeline(this);
     }
     return appends;
+  }
+
+  CallGatherer gatherer() {
+    if (gatherer == null) {
+      gatherer = new CallGatherer(this);
+    }
+    return gatherer;
   }
 
   void verified(DescribeClusterResponse answer) {

@@ -124,7 +124,7 @@ final class KeyLock implements KV.Lock, Resource {
       throw Failure.local(Status.Code.ABORTED, "CONDITION_FAILED", LOST).toRefusal();
     }
     try {
-      return keys.write(request);
+      return keys.write(request, false);
     } catch (RefusedException e) {
       String fence = Integer.toString(request.getConditionsCount() - 1);
       if (GONE.contains(e.reason())
@@ -260,7 +260,7 @@ final class KeyLock implements KV.Lock, Resource {
       // Only a stamp tells a key that was taken away from a Delete that a proxy has repeated.
       try {
         KeyWriter writer = client.keyWriter(keys.topic());
-        if (writer.writeStamped(plain.txn, null, deadline, ttlMs, attemptMs) != null) {
+        if (writer.writeStamped(plain.txn, null, deadline, ttlMs, attemptMs, false) != null) {
           return null;
         }
       } catch (UnknownOutcomeException e) {

@@ -3,6 +3,7 @@ package io.quorum.client.internal;
 import com.google.protobuf.ByteString;
 import io.quorum.client.KV;
 import io.quorum.client.Token;
+import io.quorum.v1.GetKeyResponse;
 import io.quorum.v1.KeyEntry;
 import io.quorum.v1.TxnRequest;
 import io.quorum.v1.TxnResponse;
@@ -32,6 +33,10 @@ record KeyRow(
         entry.hasTtl()
             ? Optional.of(Duration.ofMillis(Time.millis(entry.getTtl())))
             : Optional.empty());
+  }
+
+  static Optional<KV.Entry> in(GetKeyResponse answer) {
+    return answer.hasEntry() ? Optional.of(of(answer.getEntry())) : Optional.empty();
   }
 
   /** Returns the entries that a Txn has put. The answer lacks their values. */

@@ -79,15 +79,20 @@ final class KeyWriter {
     return writer;
   }
 
-  TxnResponse write(TxnRequest txn, long timeoutMs) {
+  /** With {@code gathers}, the attempts may share a Batch with those of other calls. */
+  TxnResponse write(TxnRequest txn, long timeoutMs, boolean gathers) {
     long deadline = Time.now() + timeoutMs;
     Checks.requestSize("the write", Integer.toUnsignedLong(txn.getSerializedSize()));
     var key = LeaderHints.Key.firstOf(txn);
-    TxnResponse answer = writeStamped(txn, key, deadline, leaseTtlMs(txn), Retry.ATTEMPT_MS);
+    TxnResponse answer =
+        writeStamped(txn, key, deadline, leaseTtlMs(txn), Retry.ATTEMPT_MS, gathers);
+    if (answer != null) {
+      return answer;
+    }
+    var plain = new KeyWrite.Plain(cluster, txn, PLAIN_ATTEMPT_MS, false);
+    var _ = plain.gatheredAs(gathers ? BatchMethod.TXN : null);
     // A Txn takes no hint, because a follower can repeat it if the leader dies.
-    return answer != null
-        ? answer
-        : await(new KeyWrite.Plain(cluster, txn, PLAIN_ATTEMPT_MS, false), null, deadline);
+    return await(plain, null, deadline);
   }
 
   private <R> R await(KeyWrite<?, R> write, LeaderHints.@Nullable Key key, long deadline) {
@@ -105,7 +110,8 @@ final class KeyWriter {
       LeaderHints.@Nullable Key key,
       long deadline,
       long leaseTtlMs,
-      long attemptMsMax) {
+      long attemptMsMax,
+      boolean gathers) {
     long now = Time.now();
     // Neither the lease nor the call may run out during the wait for a stamp.
     long leaseWaitMs = now < shortageEnd ? 0 : Math.min(leaseTtlMs / 6, (deadline - now) / 2);
@@ -113,7 +119,7 @@ final class KeyWriter {
     TxnResponse answer = null;
     if (awaitSlot(stampBy)) {
       try {
-        answer = commit(txn, key, deadline, stampBy, attemptMsMax);
+        answer = commit(txn, key, deadline, stampBy, attemptMsMax, gathers);
       } finally {
         slots.release();
       }
@@ -148,7 +154,8 @@ final class KeyWriter {
       LeaderHints.@Nullable Key key,
       long deadline,
       long stampBy,
-      long attemptMsMax) {
+      long attemptMsMax,
+      boolean gathers) {
     for (int restamps = 0; ; restamps++) {
       long idWaitMs = group != null ? Retry.ATTEMPT_MS : (deadline - Time.now()) / 2;
       long idsBy = Math.min(stampBy, Time.now() + idWaitMs);
@@ -165,6 +172,7 @@ final class KeyWriter {
       boolean shared = false;
       long attemptMs = Math.min(Retry.firstAttemptMs(deadline - Time.now()), attemptMsMax);
       var write = new KeyWrite.Stamped(cluster, pinned, attemptMs, stamp, topic.lastWrite(txn));
+      var _ = write.gatheredAs(gathers ? BatchMethod.COMMIT : null);
       try {
         // A tenant's Commit that a failed leader leaves in doubt would rule out the plain Txn.
         var hinted = topic.written().isEmpty() ? null : key;

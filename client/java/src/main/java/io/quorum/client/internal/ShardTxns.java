@@ -102,7 +102,7 @@ final class ShardTxns {
     shard.buffer.enter(entry);
     try {
       shard.buffer.awaitOutcomes();
-      TxnResponse answer = writer.write(request.setBinary(true).build(), Time.NEVER);
+      TxnResponse answer = writer.write(request.setBinary(true).build(), Time.NEVER, false);
       awaitTable(spanOf(answer).end().offset(), false);
       return answer;
     } catch (QuorumException e) {

@@ -8,6 +8,7 @@ import io.quorum.client.KV;
 import io.quorum.client.LockOptions;
 import io.quorum.client.Txn;
 import io.quorum.v1.GetKeyRequest;
+import io.quorum.v1.GetKeyResponse;
 import io.quorum.v1.KeyServiceGrpc;
 import io.quorum.v1.ListRequest;
 import io.quorum.v1.TxnRequest;
@@ -19,7 +20,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.function.BiFunction;
-import org.jspecify.annotations.Nullable;
 
 /** The {@link KV}. Any thread may call this class. */
 record TopicKeys(
@@ -44,16 +44,25 @@ record TopicKeys(
 
   @Override
   public Optional<Entry> get(ByteString key) {
+    return KeyRow.in(newGet(requireNonNull(key, "key")).await(timeoutMs));
+  }
+
+  @Override
+  public List<Optional<Entry>> getMany(List<ByteString> keys) {
+    var copy = requireNonNull(keys, "keys").stream().map(key -> requireNonNull(key, "key"));
+    return new ManyGets(this, copy.toList()).await();
+  }
+
+  UnaryCall<GetKeyRequest, GetKeyResponse> newGet(ByteString key) {
     var request = GetKeyRequest.newBuilder().setTopic(topic).setBinary(true).setStaleOk(staleOk);
-    request.setBinaryKey(requireNonNull(key, "key"));
+    request.setBinaryKey(key);
     onlyPartition.ifPresent(request::setPartition);
-    var answer =
-        read(
+    return newRead(
             KeyServiceGrpc.getGetMethod(),
-            // Any replica serves a stale read, so these stay spread.
-            staleOk ? null : new LeaderHints.Key(topic, onlyPartition, key),
-            (id, time) -> request.setClusterId(id).setTimeout(time).build());
-    return answer.hasEntry() ? Optional.of(KeyRow.of(answer.getEntry())) : Optional.empty();
+            (id, time) -> request.setClusterId(id).setTimeout(time).build())
+        // Any replica serves a stale read, so these stay spread.
+        .toLeaderOf(staleOk ? null : new LeaderHints.Key(topic, onlyPartition, key))
+        .gatheredAs(BatchMethod.GET);
   }
 
   @Override
@@ -64,10 +73,10 @@ record TopicKeys(
     var entries = new ArrayList<Entry>();
     do {
       var page =
-          read(
-              KeyServiceGrpc.getListMethod(),
-              null,
-              (id, time) -> request.setClusterId(id).setTimeout(time).build());
+          newRead(
+                  KeyServiceGrpc.getListMethod(),
+                  (id, time) -> request.setClusterId(id).setTimeout(time).build())
+              .await(timeoutMs);
       page.getEntriesList().forEach(entry -> entries.add(KeyRow.of(entry)));
       request.setPageToken(page.getNextPageToken()).setTopicId(page.getTopicId());
     } while (!request.getPageToken().isEmpty());
@@ -76,7 +85,9 @@ record TopicKeys(
 
   @Override
   public List<Entry> txn(Txn txn) {
-    return write(address(txn).build());
+    TxnRequest request = address(txn).build();
+    // A renewal must not wait in a batch, or be refused with one.
+    return write(request, request.getPutsList().stream().noneMatch(put -> put.hasTtl()));
   }
 
   @Override
@@ -99,8 +110,8 @@ record TopicKeys(
     return request;
   }
 
-  List<Entry> write(TxnRequest request) {
-    return KeyRow.ofPuts(request, client.keyWriter(topic).write(request, timeoutMs));
+  List<Entry> write(TxnRequest request, boolean gathers) {
+    return KeyRow.ofPuts(request, client.keyWriter(topic).write(request, timeoutMs, gathers));
   }
 
   Watch openWatch(WatchRequest.Builder request) {
@@ -108,15 +119,13 @@ record TopicKeys(
     return client.open(new KeyWatch(client, request.setTopic(topic)), KeyWatch::open);
   }
 
-  private <Q, R> R read(
-      MethodDescriptor<Q, R> method,
-      LeaderHints.@Nullable Key key,
-      BiFunction<String, com.google.protobuf.Duration, Q> request) {
+  private <Q, R> UnaryCall<Q, R> newRead(
+      MethodDescriptor<Q, R> method, BiFunction<String, com.google.protobuf.Duration, Q> request) {
     return new UnaryCall<>(client.cluster, method, Retry.firstAttemptMs(timeoutMs)) {
       @Override
       Q request(String clusterId, com.google.protobuf.Duration timeout) {
         return request.apply(clusterId, timeout);
       }
-    }.toLeaderOf(key).await(timeoutMs);
+    };
   }
 }

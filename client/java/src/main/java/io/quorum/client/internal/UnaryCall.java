@@ -1,5 +1,6 @@
 package io.quorum.client.internal;
 
+import com.google.protobuf.MessageLite;
 import io.grpc.MethodDescriptor;
 import java.util.Set;
 import java.util.function.Consumer;
@@ -7,6 +8,17 @@ import org.jspecify.annotations.Nullable;
 
 /** A call with all its attempts. A subclass builds and reads messages. */
 abstract class UnaryCall<Q, R> {
+  /** One attempt at one node. */
+  interface Attempt {
+    Connection connection();
+
+    /** False while the attempt waits for its batch, so that it can have no effect. */
+    boolean isSent();
+
+    /** Ends the attempt without telling its consumers. */
+    void cancel();
+  }
+
   private final Cluster cluster;
   private final MethodDescriptor<Q, R> method;
   private final Retry retry;
@@ -14,12 +26,13 @@ abstract class UnaryCall<Q, R> {
   private @Nullable CallGroup group;
   // Only the first attempt takes a hint.
   private LeaderHints.@Nullable Key key;
+  private @Nullable BatchMethod<Q, R> gathered;
   private int hintedNode;
   private boolean repeats = true;
   private long deadline;
   private Consumer<R> onAnswer = answer -> {};
   private Consumer<Failure> onFailure = failure -> {};
-  private @Nullable Call<Q, R> attempt;
+  private @Nullable Attempt attempt;
   private boolean inDoubt;
   private boolean ended;
   private Runnable afterEnd = () -> {};
@@ -90,6 +103,12 @@ abstract class UnaryCall<Q, R> {
   /** Prefers the leader of a key, if there is one. This must precede the start. */
   final UnaryCall<Q, R> toLeaderOf(LeaderHints.@Nullable Key key) {
     this.key = key;
+    return this;
+  }
+
+  /** Lets small attempts share a Batch with those of other calls. This must precede the start. */
+  final UnaryCall<Q, R> gatheredAs(@Nullable BatchMethod<Q, R> gathered) {
+    this.gathered = gathered;
     return this;
   }
 
@@ -187,8 +206,14 @@ abstract class UnaryCall<Q, R> {
           }
         };
     Q request = request(cluster.id(), Time.nodeTimeout(hinted ? limitMs / 2 : limitMs));
-    attempt = Call.unary(connection, method, request, limitMs, onAnswered, onFailed);
-    attempt.expect(dueMs(), limitMs);
+    if (gathered != null
+        && ((MessageLite) request).getSerializedSize() <= CallGatherer.REQUEST_BYTES_MAX) {
+      attempt = connection.gatherer().send(gathered, request, limitMs, onAnswered, onFailed);
+    } else {
+      Call<Q, R> call = Call.unary(connection, method, request, limitMs, onAnswered, onFailed);
+      attempt = call;
+      call.expect(dueMs(), limitMs);
+    }
   }
 
   private void doubtHint() {
@@ -207,16 +232,16 @@ abstract class UnaryCall<Q, R> {
 
   private void onTimeout() {
     // Otherwise, calls with a short timeout would all go to one frozen node behind a proxy.
-    if (attempt != null) {
+    if (attempt != null && attempt.isSent()) {
       doubtHint();
-      cluster.blame(attempt.connection, Failure.timedOut());
+      cluster.blame(attempt.connection(), Failure.timedOut());
     }
     fail(retry.timeout());
   }
 
   final void fail(Failure cause) {
     if (!ended) {
-      boolean unknown = isChange() && (inDoubt || attempt != null);
+      boolean unknown = isChange() && (inDoubt || (attempt != null && attempt.isSent()));
       cancel();
       onFailure.accept(cause.with(unknown ? Failure.Effect.UNKNOWN : Failure.Effect.REFUSED));
     }
