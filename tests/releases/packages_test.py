@@ -42,13 +42,14 @@ class Examples:
         RELEASE.unpack("source", cls.folder)
         if cls.today:
             upgrade_steps.edit_sources(cls.folder)
-        # The examples of the module's reference become a program of a user.
+        packages = (ROOT if cls.today else cls.folder) / "client"
+        # The examples of the module's reference become a program of a user. node_test.go has their
+        # node, but also tests of its own package, so it comes with that package.
         reference = cls.folder / "client/examples/go/reference"
         reference.mkdir()
         module = cls.folder / "client/go"
-        for path in (module / "node_test.go", *module.glob("*example_test.go")):
+        for path in (packages / "go/node_test.go", *module.glob("*example_test.go")):
             shutil.copy(path, reference)
-        packages = (ROOT if cls.today else cls.folder) / "client"
         # Go would compile a copy of today's module again.
         subprocess.run(["go", "mod", "edit", f"-replace={GO_MODULE}={packages}/go"],
                        cwd=cls.folder / "client/examples/go", check=True)
