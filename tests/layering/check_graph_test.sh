@@ -9,7 +9,7 @@ expect() {
   local wanted="$1" what="$2" code=0
   shift 2
   "${check}" "${graph}" //service/raft:core -- \
-    '//service/(base|raft)[:/].*' "$@" >/dev/null || code=$?
+    '//(base|service/raft)[:/].*' "$@" >/dev/null || code=$?
   if ((code != wanted)); then
     echo "${what}: exit code ${code}, expected ${wanted}"
     exit 1
