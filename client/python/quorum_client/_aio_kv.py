@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Self
 
 from ._kv import KVCore
-from ._kv_values import UNSET, Changes, Condition, Entry, Put, Unset, conditions_of
+from ._kv_values import UNSET, Changes, Condition, Entry, Put, Unset, conditions_of, keys_of
 from ._lock import TTL_SECONDS, LockBase, LockCore, checked_result
 from ._rows import TABLE_BYTES
 from ._values import Data
@@ -74,6 +74,12 @@ class KV:
         """Returns None for an absent key. The read is linearizable unless `stale_ok` is set."""
         return await self._core.get(key, stale_ok)
 
+    async def get_many(
+        self, keys: Iterable[Data], *, stale_ok: bool = False
+    ) -> builtins.list[Entry | None]:
+        """Returns the result of `get` for each key, in their order. They form no snapshot."""
+        return await self._core.get_many(keys_of(keys), stale_ok)
+
     async def list(
         self, prefix: Data = "", *, keys_only: bool = False, stale_ok: bool = False
     ) -> builtins.list[Entry]:
@@ -113,7 +119,7 @@ class KV:
         deletes: Iterable[Data] = (),
     ) -> builtins.list[Entry]:
         """Writes keys of one partition, all or none."""
-        return await self._core.committer.write(self._core.request(conditions, puts, deletes))
+        return await self._core.write(self._core.request(conditions, puts, deletes))
 
     def watch(
         self, prefix: Data = "", *, key: Data | None = None, bytes_max: int = TABLE_BYTES

@@ -98,6 +98,8 @@ class Attempts:
         self.may_repeat = kind is not Kind.CHANGE
         # The node that probably leads the call's key, or 0 (_key_leaders.py).
         self.hint = 0
+        # True if an attempt may share a Batch with other calls (_batcher.py).
+        self.may_share = False
         self.patience = Patience()
         self.failures = 0
         self.last_failure: Failure | None = None

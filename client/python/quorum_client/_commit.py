@@ -193,12 +193,13 @@ class Committer:
     ) -> CommitRequest | None:
         """Returns None if an id is missing after half of the time. A plain Txn may still succeed,
         because a partition outlives the controller, or else it gives the better error."""
-        deadline = min(stamp_by, time.monotonic() + min(attempts.left(), self._timeout) / 2)
-        lookups, known = Attempts(Kind.READ, self._timeout, deadline), self._known
+        known = self._known
         needs_topic = known is None and not txn.topic_id
         needs_id = slot.producer_id is None or slot.counter >= _COUNTER_MAX
-        if (needs_topic or needs_id) and lookups.left() <= 0:
-            return None
+        if needs_topic or needs_id:
+            deadline = min(stamp_by, time.monotonic() + min(attempts.left(), self._timeout) / 2)
+            if (lookups := Attempts(Kind.READ, self._timeout, deadline)).left() <= 0:
+                return None
         try:
             if needs_topic:
                 describe = DescribeTopicRequest(name=self._topic)

@@ -7,7 +7,7 @@ import grpc
 from google.protobuf.message import DecodeError
 from google.rpc import error_details_pb2, status_pb2
 
-from ._v1.key_pb2 import KeyEntry
+from ._v1.key_pb2 import BatchResponse, KeyEntry
 
 _DOMAIN = "quorum.v1"
 _OTHER_CLUSTER = "INCONSISTENT_CLUSTER_ID"
@@ -153,7 +153,7 @@ class Failure(QuorumError):
         return failure
 
     @classmethod
-    def of_status(cls, status: status_pb2.Status) -> Self:
+    def of_status(cls, status: status_pb2.Status | BatchResponse.Status) -> Self:
         failure = cls(status.message, _CODES.get(status.code, grpc.StatusCode.UNKNOWN))
         for detail in status.details:
             info, retry = error_details_pb2.ErrorInfo(), error_details_pb2.RetryInfo()

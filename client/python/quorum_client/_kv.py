@@ -12,10 +12,14 @@ from ._kv_values import Condition, Entry, Put, encode_txn, entry_of
 from ._link import GET_KEY, LIST
 from ._nodes import Nodes
 from ._rows import check_bytes_max
+from ._tasks import spawn
 from ._turns import Lines
 from ._v1.key_pb2 import GetKeyRequest, ListRequest, TxnRequest, WatchRequest
 from ._values import Data, check_flag, to_bytes
 from ._watch import WatchCore
+
+# The open Gets of one `get_many` fill two Batches.
+_GETS_MAX = 256
 
 
 class Stoppable(Protocol):
@@ -42,10 +46,34 @@ class KVCore:
             binary=True,
         )
         attempts = Attempts(Kind.READ, self.timeout, large_response=True)
+        attempts.may_share = True
         if not request.stale_ok:
             attempts.hint = self.committer.leaders.hint(self.partition, request.binary_key)
         answer = await self.nodes.call(GET_KEY, request, attempts, lambda answer: answer)
         return entry_of(answer.entry) if answer.HasField("entry") else None
+
+    async def get_many(self, keys: list[bytes], stale_ok: bool) -> list[Entry | None]:
+        check_flag("stale_ok", stale_ok)
+        entries: list[Entry | None] = [None] * len(keys)
+        left = enumerate(keys)
+
+        async def work() -> None:
+            for index, key in left:
+                entries[index] = await self.get(key, stale_ok)
+
+        workers = [spawn(work()) for _ in keys[:_GETS_MAX]]
+        try:
+            await asyncio.gather(*workers)
+        finally:
+            for worker in workers:
+                worker.cancel()
+        return entries
+
+    async def write(self, request: TxnRequest) -> list[Entry]:
+        attempts = Attempts(Kind.IDEMPOTENT, self.timeout)
+        # A renewal must not wait for other calls.
+        attempts.may_share = not any(put.HasField("ttl") for put in request.puts)
+        return await self.committer.write(request, attempts)
 
     async def entries(self, prefix: Data, keys_only: bool, stale_ok: bool) -> list[Entry]:
         request = ListRequest(
@@ -73,7 +101,11 @@ class KVCore:
         topic_id: int | None = None,
     ) -> TxnRequest:
         request = encode_txn(conditions, puts, deletes)
-        request.MergeFrom(TxnRequest(topic=self.topic, partition=self.partition, topic_id=topic_id))
+        request.topic = self.topic
+        if self.partition is not None:
+            request.partition = self.partition
+        if topic_id is not None:
+            request.topic_id = topic_id
         return request
 
     def watch(self, prefix: Data, key: Data | None, bytes_max: int) -> WatchCore:

@@ -89,6 +89,13 @@ def check_ttl(ttl: float) -> float:
     return seconds
 
 
+def keys_of(keys: Iterable[Data], name: str = "keys") -> list[bytes]:
+    # A text is iterable too, and would name a key for each of its letters.
+    if isinstance(keys, str | bytes):
+        raise TypeError(f"{name} must be a list of keys, not one key")
+    return [to_bytes("key", key) for key in keys]
+
+
 def conditions_of(
     key: Data, if_version: str | Unset | None, if_value: Data | Unset | None, if_absent: bool
 ) -> list[Condition]:
@@ -129,13 +136,10 @@ def _encode_put(put: Put) -> TxnRequest.Put:
 def encode_txn(
     conditions: Iterable[Condition], puts: Iterable[Put], deletes: Iterable[Data]
 ) -> TxnRequest:
-    # A text is iterable too, and would delete a key for each of its letters.
-    if isinstance(deletes, str | bytes):
-        raise TypeError("deletes must be a list of keys, not one key")
     request = TxnRequest(
         conditions=[_encode_condition(condition) for condition in conditions],
         puts=[_encode_put(put) for put in puts],
-        deletes=[TxnRequest.Delete(binary_key=to_bytes("key", key)) for key in deletes],
+        deletes=[TxnRequest.Delete(binary_key=key) for key in keys_of(deletes, "deletes")],
         binary=True,
     )
     if not request.puts and not request.deletes:

@@ -76,6 +76,7 @@ LIST = Method(_KEYS + "List", key_pb2.ListResponse)
 PUT = Method(_KEYS + "Put", key_pb2.PutResponse)
 DELETE = Method(_KEYS + "Delete", key_pb2.DeleteResponse)
 TXN = Method(_KEYS + "Txn", key_pb2.TxnResponse)
+BATCH = Method(_KEYS + "Batch", key_pb2.BatchResponse)
 WATCH = Method(_KEYS + "Watch", key_pb2.WatchResponse)
 COMMIT = Method("/quorum.v1.CommitService/Commit", commit_pb2.CommitResponse)
 HISTORY = Method("/quorum.v1.HistoryService/History", history_pb2.HistoryResponse)
@@ -313,11 +314,11 @@ class Link:
             return await self._call(method, request, seconds)
 
     def read_stream[Answer: Message](
-        self, method: Method[Answer], request: Message
+        self, method: Method[Answer], request: Message, seconds: float | None = None
     ) -> grpc.aio.UnaryStreamCall[Message, Answer]:
         self._check_usable()
         call = self._channel.unary_stream(method.path, _serialize, method.answer.FromString)
-        return call(request, metadata=self._credentials.headers())
+        return call(request, timeout=seconds, metadata=self._credentials.headers())
 
     def exchange_stream[Answer: Message](
         self, method: Method[Answer]

@@ -17,6 +17,7 @@ from typing import Any, TypeAlias
 from google.protobuf.message import Message
 
 from ._attempts import Attempts, Kind, is_node_failure, is_retryable
+from ._batcher import Batcher
 from ._credentials import Credentials
 from ._errors import Failure, closed
 from ._fork import check_process
@@ -57,6 +58,7 @@ class Nodes:
         self.leaders: collections.OrderedDict[Place, int] = collections.OrderedDict()
         # By node id, the time until which hints of that node are ignored.
         self._unhinted_until: dict[int, float] = {}
+        self._batchers: dict[Link, Batcher] = {}
 
     @property
     def cluster_id(self) -> str:
@@ -165,25 +167,38 @@ class Nodes:
         link = hinted or await self.route(place, attempts)
         if hinted:
             attempts.shorten(_HINTED_ATTEMPT_SECONDS)
+        # This does the work of `using` itself, which saves much of the time of a gathered call.
+        link.hold()
         try:
-            with self.using(link), self._testing(hinted) if hinted else contextlib.nullcontext():
-                self.complete(request, attempts.attempt_seconds() / (2 if hinted else 1))
-                attempts.sending = True
-                stays = attempts.patience.stays or not attempts.may_repeat
-                return unpack(await link.unary(method, request, attempts.wait_seconds(), stays))
-        except Failure:
+            self.complete(request, attempts.attempt_seconds() / (2 if hinted else 1))
+            stays = attempts.patience.stays or not attempts.may_repeat
+            if attempts.may_share:
+                return unpack(await self._batcher_of(link).call(method, request, attempts, stays))
+            attempts.sending = True
+            return unpack(await link.unary(method, request, attempts.wait_seconds(), stays))
+        except Failure as failure:
+            self.note_failure(link, failure)
+            if hinted and is_retryable(failure):
+                self._suspend_hints(hinted)
             if place is not None:
                 self.leaders.pop(place, None)
             raise
+        except asyncio.CancelledError:
+            if hinted:
+                self._suspend_hints(hinted)
+            raise
+        finally:
+            link.release()
 
     def complete(self, request: Any, seconds: float) -> None:
         """Sets the fields that all requests have."""
         if isinstance(request, CommitRequest):
             request = request.txn
         request.cluster_id = self.cluster_id
-        if "timeout" in request.DESCRIPTOR.fields_by_name:
+        if (timeout := getattr(request, "timeout", None)) is not None:
             # The node gives up a little before the client does, so that the client learns why.
-            request.timeout.FromMilliseconds(max(1, int(900 * seconds)))
+            timeout.seconds, millis = divmod(max(1, int(900 * seconds)), 1000)
+            timeout.nanos = 1_000_000 * millis
 
     async def route(self, place: Place | None, attempts: Attempts) -> Link:
         """Returns the link to the leader, or else to a node that forwards the attempt."""
@@ -246,16 +261,15 @@ class Nodes:
         check_process()
         return self._to_node(node_id)
 
-    @contextlib.contextmanager
-    def _testing(self, hinted: Link) -> Iterator[None]:
-        """Suspends the hints of a node that may be silent or cut off, so that it gets no more than
-        its share of the calls."""
-        try:
-            yield
-        except (Failure, asyncio.CancelledError) as error:
-            if not isinstance(error, Failure) or is_retryable(error):
-                self._unhinted_until[hinted.node_id] = time.monotonic() + _HINT_PAUSE_SECONDS
-            raise
+    def _suspend_hints(self, hinted: Link) -> None:
+        """The node may be silent or cut off, so it gets no more than its share of the calls."""
+        self._unhinted_until[hinted.node_id] = time.monotonic() + _HINT_PAUSE_SECONDS
+
+    def _batcher_of(self, link: Link) -> Batcher:
+        if (batcher := self._batchers.get(link)) is None:
+            self._batchers = {one: old for one, old in self._batchers.items() if one.is_usable()}
+            batcher = self._batchers[link] = Batcher(link)
+        return batcher
 
     async def _find(self) -> bool:
         self._current = None

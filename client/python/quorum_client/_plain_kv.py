@@ -9,7 +9,7 @@ from typing import Self
 
 from ._attempts import ENDLESS_SECONDS
 from ._kv import KVCore
-from ._kv_values import UNSET, Changes, Condition, Entry, Put, Unset, conditions_of
+from ._kv_values import UNSET, Changes, Condition, Entry, Put, Unset, conditions_of, keys_of
 from ._lock import TTL_SECONDS, LockBase, LockCore, checked_result
 from ._rows import TABLE_BYTES
 from ._thread import LoopThread
@@ -84,7 +84,8 @@ class KV:
     """The keys of a topic, from `Client.kv`. Any thread may use it.
 
     A write is retried through failovers, and commits at most once. A client has at most 64
-    concurrent stamped writes in a topic, and further ones wait.
+    concurrent stamped writes in a topic, and further ones wait. Concurrent calls to a node share
+    one call of KeyService.Batch, but each keeps its own timeout and outcome.
 
     Raises:
         ConflictError: A condition was false, so nothing was written.
@@ -100,6 +101,15 @@ class KV:
     def get(self, key: Data, *, stale_ok: bool = False) -> Entry | None:
         """Returns None for an absent key. The read is linearizable unless `stale_ok` is set."""
         return self._thread.run(self._core.get(key, stale_ok))
+
+    def get_many(
+        self, keys: Iterable[Data], *, stale_ok: bool = False
+    ) -> builtins.list[Entry | None]:
+        """Returns the result of `get` for each key, in their order, and much faster than a loop.
+
+        The entries form no snapshot. Each key gets the client's timeout, and the call fails if the
+        read of any key does."""
+        return self._thread.run(self._core.get_many(keys_of(keys), stale_ok))
 
     def list(
         self, prefix: Data = "", *, keys_only: bool = False, stale_ok: bool = False
@@ -151,7 +161,7 @@ class KV:
         """Writes keys of one partition, all or none. Returns an entry for each put and then each
         delete. A ConflictError has the index of its condition in metadata["condition"]."""
         request = self._core.request(conditions, puts, deletes)
-        return self._thread.run(self._core.committer.write(request))
+        return self._thread.run(self._core.write(request))
 
     def watch(
         self, prefix: Data = "", *, key: Data | None = None, bytes_max: int = TABLE_BYTES

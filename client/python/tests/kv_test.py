@@ -32,6 +32,32 @@ class KVTest(unittest.TestCase):
         self.assertEqual(self.kv.list(), written)
         self.assertEqual(next(self.kv.watch()).rows, rows)
 
+    def test_get_many_takes_any_number_of_keys(self):
+        keys = [b"%d" % number for number in range(700)]
+        for first in range(0, 600, 100):
+            self.kv.txn(puts=[Put(key, key) for key in keys[first : first + 100]])
+        values = [entry and entry.value for entry in self.kv.get_many([*keys, "5"])]
+        self.assertEqual(values, [*keys[:600], *[None] * 100, b"5"])
+        self.assertEqual(self.kv.get_many([]), [])
+        self.assertRaisesRegex(TypeError, "list of keys", self.kv.get_many, "key")
+        self.assertRaisesRegex(RefusedError, "UNKNOWN", self.client.kv("none").get_many, keys)
+
+    def test_a_bad_call_fails_none_that_share_its_batch(self):
+        async def main():
+            kv = aio.KV(self.kv._core)
+            calls = [kv.put(f"k{number}", "v") for number in range(40)]
+            calls[20:20] = [kv.put("taken", "v", if_absent=True), kv.put("k", "v", if_value=""),
+                            kv.put("large", bytes(3 << 20)), aio.KV(missing._core).get("k")]
+            return await asyncio.gather(*calls, return_exceptions=True)
+
+        missing = self.client.kv("missing")
+        self.kv.put("taken", "v")
+        # The second round finds its producer ids, so all its calls leave together.
+        for _ in range(2):
+            kinds = [type(one) for one in self.client._thread.run(main())]
+            good = [quorum.Entry] * 20
+            self.assertEqual(kinds, [*good, ConflictError, *[RefusedError] * 3, *good])
+
     def test_conditions_and_pages(self):
         keys = [b"p/%04d" % number for number in range(1100)]
         for first in range(0, len(keys), 100):

@@ -75,6 +75,14 @@ class Talk:
         return self.heard.get(timeout=WAIT)
 
 
+def _play(talk: Talk, answer: Any, context: Any) -> Iterator[bytes]:
+    while (step := talk.steps.get()) is not None:
+        if callable(step):
+            step(context)
+        else:
+            yield answer(**step).SerializeToString()
+
+
 def _talks(talks: queue.Queue[Talk], answer: Any) -> Callable[..., Iterator[bytes]]:
     def listen(talk: Talk, requests: Iterator[Any]) -> None:
         with contextlib.suppress(grpc.RpcError):
@@ -89,11 +97,7 @@ def _talks(talks: queue.Queue[Talk], answer: Any) -> Callable[..., Iterator[byte
     def serve(requests: Iterator[Any], context: Any) -> Iterator[bytes]:
         talks.put(talk := Talk())
         threading.Thread(target=listen, args=(talk, requests), daemon=True).start()
-        while (step := talk.steps.get()) is not None:
-            if callable(step):
-                step(context)
-            else:
-                yield answer(**step).SerializeToString()
+        yield from _play(talk, answer, context)
 
     return serve
 
@@ -106,7 +110,7 @@ class ScriptedNode:
 
     Txn and Commit run the steps of `writes`, and one that returns True marks a duplicate. Each
     Watch of keys takes a list of `key_watches`. AwaitTurn runs the steps of `turns`, and calls
-    the waiter unless one returns False."""
+    the waiter unless one returns False. Each Batch becomes a Talk in `key_batches`."""
 
     def __init__(self, port: int = 0, **cluster: Any) -> None:
         # The fields of the answer to DescribeCluster.
@@ -137,6 +141,7 @@ class ScriptedNode:
         self.topic_ids: list[int] = []
         self.leads: queue.Queue[Talk] = queue.Queue()
         self.manys: queue.Queue[Talk] = queue.Queue()
+        self.key_batches: queue.Queue[Talk] = queue.Queue()
         self.writes: collections.deque[Step] = collections.deque()
         self.write_requests: list[Any] = []
         self.key_watches: collections.deque[list[Any]] = collections.deque()
@@ -164,6 +169,7 @@ class ScriptedNode:
             grpc.method_handlers_generic_handler("quorum.v1.KeyService", {
                 "Get": unary(self._get_key),
                 "Txn": unary(self._write, key_pb2.TxnRequest.FromString),
+                "Batch": grpc.unary_stream_rpc_method_handler(self._batch),
                 "Watch": grpc.unary_stream_rpc_method_handler(self._watch_keys),
             }),
             grpc.method_handlers_generic_handler("quorum.v1.CommitService", {
@@ -248,6 +254,14 @@ class ScriptedNode:
         if txn is not request:
             answer = commit_pb2.CommitResponse(txn=answer, duplicate=duplicate)
         return answer.SerializeToString()
+
+    def _batch(self, data: bytes, context: Any) -> Iterator[bytes]:
+        talk = Talk()
+        talk.heard.put(key_pb2.BatchRequest.FromString(data))
+        _set_at_end(context, talk.ended)
+        if context.add_callback(talk.end):
+            self.key_batches.put(talk)
+            yield from _play(talk, key_pb2.BatchResponse, context)
 
     def _history(self, data: bytes, context: Any) -> bytes:
         if self.histories:
