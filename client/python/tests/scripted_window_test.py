@@ -148,8 +148,13 @@ class WindowTest(unittest.TestCase):
         self.assertEqual(len(self.node.requests), 7)
 
     def test_batches_that_overtake_are_sent_again_unchanged(self) -> None:
-        for arrival in reversed(self.fill()):
+        oldest, *others = self.fill()
+        for arrival in others[::-1]:
             arrival.answer()
+        # If the commit came first, it would free a place for `f`.
+        window = self.producer._core._lanes["t", 0]._window
+        until("a refusal has arrived", lambda: window._has_failed)
+        oldest.answer()
         self.check("abcdef")
         self.assertEqual([(one[:3], one[3][0]) for one in self.node.batches()[6:]],
                          [((1, 0, 2 + at), name.encode()) for at, name in enumerate("bcdef")])
