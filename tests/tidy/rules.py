@@ -201,6 +201,9 @@ def function_length(source):
 
 
 def leftover(source):
+    # Compressed bytes may spell anything.
+    if source.path.endswith((".gz", ".xz")):
+        return
     for number, line in enumerate(source.lines, 1):
         match = _LEFTOVER.search(line)
         if match:
@@ -328,7 +331,7 @@ def choice_statement(source):
     for number, text in cpp_text.statements(source.code):
         condition, mark, _ = text.partition("?")
         # A bracket or a comma that is left belongs to an expression around a lambda.
-        if mark and not re.search(r"\breturn\b|(?<![=!<>])=(?!=)|[(),]", condition):
+        if mark and not re.search(r"\b(co_)?return\b|(?<![=!<>])=(?!=)|[(),]", condition):
             yield number, "the value of ?: is not used: write if and else"
 
 
