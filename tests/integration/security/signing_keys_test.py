@@ -280,10 +280,11 @@ class KeylessClusterTest(KubernetesCase):
         self.api.forbidden.add("GET")
         for node in self.cluster.addresses:
             self.cluster.start_node(node)
+        for node in self.cluster.addresses:
+            wait_until(f"node {node} lacks only keys", lambda node=node: len(
+                self.cluster.await_page(node, "readyz", 503, "no signing key").splitlines()) == 1)
         self.cluster.create_topic("t")
         self.ctl("append t:0 x")
-        for node in self.cluster.addresses:
-            self.cluster.await_page(node, "readyz", 503, "no signing key")
         self.api.forbidden.clear()
         self.cluster.start()
 
