@@ -16,6 +16,7 @@
 #include "base/wire.h"
 #include "quorum/v1/key.pb.h"
 #include "service/frontend/keys/batch_request.h"
+#include "service/frontend/read/reading.h"
 #include "service/rpc/carried_call.h"
 
 namespace quorum::frontend {
@@ -25,6 +26,8 @@ using WireResult = v1::BatchResponse::Result;
 
 // About what the objects of an open operation take.
 constexpr size_t kOpenOperationBytes = 4 << 10;
+// Smaller results need no room, because gRPC holds about as much for each open call.
+constexpr size_t kFreeResultBytesMax = 512;
 // Smaller results are never dropped, because all of a batch fit the next limit.
 constexpr size_t kSmallResultBytesMax = 16 << 10;
 constexpr size_t kUnreadResultBytesMax = kBatchOperationsMax * kSmallResultBytesMax;
@@ -93,12 +96,13 @@ class BatchStream final : public Reactor {
     auto operations = SplitBatch(request_.bytes());
     if (!operations) return operations.error();
     operations_ = *std::move(operations);
-    const size_t bytes =
-        kRequestCopies * request_.bytes().size() + kOpenOperationBytes * operations_.size();
-    share_ = shared_.memory.Take(MemoryUse::kRecords, bytes);
-    if (share_) charge_ = parts_.memory.Take(MemoryUse::kRecords, bytes);
+    charge_ = shared_.requests.Take(MemoryUse::kRecords, BytesWith(operations_.size()));
     if (charge_) return std::nullopt;
     return Throttled(ThrottleCause::kCallMemory, "this node has no memory left for batches");
+  }
+
+  size_t BytesWith(size_t open) const {
+    return kRequestCopies * request_.bytes().size() + kOpenOperationBytes * open;
   }
 
   void Run(Attempt attempt) {
@@ -149,20 +153,27 @@ class BatchStream final : public Reactor {
     const auto [index, dropped_bytes] = operation.attempt;
     const int field = operations_[index].field;
     const size_t size = operation.response.size();
+    const bool is_get = field == v1::BatchRequest::Operation::kGetFieldNumber;
     unread_bytes_ -= dropped_bytes;
-    if (field == v1::BatchRequest::Operation::kGetFieldNumber && dropped_bytes == 0 &&
-        size > kSmallResultBytesMax && !HasRoomFor(size)) {
+    if (is_get && dropped_bytes == 0 && size > kSmallResultBytesMax && !HasRoomFor(size)) {
       return dropped_.push_back({index, size});
+    }
+    grpc::Status status = operation.status;
+    if (is_get && size > kFreeResultBytesMax && !shared_.results.Take(MemoryUse::kRecords, size)) {
+      status = NoMemoryForReaders().ToGrpc();
+    } else if (dropped_bytes > 0 && status.error_code() == grpc::StatusCode::CANCELLED) {
+      status = CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
+                         "the client had not read the earlier results by this Get's deadline")
+                   .ToGrpc();
     }
     std::string head;
     wire::AddVarint(WireResult::kIndexFieldNumber, index, &head);
-    absl::string_view rest(reinterpret_cast<const char*>(operation.response.begin()), size);
-    if (operation.status.ok()) {
+    absl::string_view rest;
+    if (status.ok()) {
       wire::AddBytesPrefix(static_cast<uint32_t>(field) + 1, size, &head);
+      rest = {reinterpret_cast<const char*>(operation.response.begin()), size};
     } else {
-      rest = {};
-      wire::AddBytes(WireResult::kErrorFieldNumber,
-                     RpcStatusOf(operation.status).SerializeAsString(), &head);
+      wire::AddBytes(WireResult::kErrorFieldNumber, RpcStatusOf(status).SerializeAsString(), &head);
     }
     if (unsent_.empty() || unsent_.back().size() + size > kResultMessageBytes)
       unsent_.emplace_back();
@@ -183,7 +194,9 @@ class BatchStream final : public Reactor {
       Run(dropped_.front());
       dropped_.pop_front();
     }
+    charge_.Resize(BytesWith(open_));
     unread_ = parts_.memory.Hold(MemoryUse::kRecords, unread_bytes_);
+    unread_share_ = shared_.results.Hold(MemoryUse::kRecords, unread_bytes_);
     if (writing_bytes_ > 0) return;
     const bool is_complete = open_ == 0 && dropped_.empty();
     if (unsent_.empty()) {
@@ -204,7 +217,6 @@ class BatchStream final : public Reactor {
   grpc::ByteBuffer wire_;
   FlatMessage request_;
   std::vector<BatchOperation> operations_;
-  MemoryBudget::Charge share_;
   MemoryBudget::Charge charge_;
   MonoTime began_;
   MonoTime deadline_;
@@ -219,6 +231,7 @@ class BatchStream final : public Reactor {
   // The bytes of those two, and the room that repeated Gets have reserved.
   size_t unread_bytes_ = 0;
   MemoryBudget::Charge unread_;
+  MemoryBudget::Charge unread_share_;
 
   Mutex mutex_;
   // While there are any, Collect is due.

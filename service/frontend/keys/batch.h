@@ -4,10 +4,11 @@
 // Guarantees:
 //   1. All operations start at once, or none does. Only in the second case does the stream's status
 //      say "refused".
-//   2. Each operation gets one result, which waits for no other operation.
+//   2. Each operation gets one result. It waits for no other operation, except as in 3.
 //   3. A client that does not read makes the node hold about 2 MiB of large values. A further large
-//      value is dropped, and its Get runs once more when the client has made room.
-//   4. Open batches take at most half of the readers' memory, so they cannot starve single calls.
+//      value is dropped, and its Get runs once more when the earlier ones have made room.
+//   4. Unread results take at most half of the readers' memory, so they cannot starve single calls.
+//      Open batches have memory of their own, so slow readers cannot starve small operations.
 //
 // Thread: the call's poller.
 
@@ -23,8 +24,9 @@ namespace quorum::frontend {
 // What the batches of a node share. It outlives their calls.
 struct BatchParts {
   ClientParts& parts;
-  // For guarantee 4. The same bytes count in the node's budget too.
-  MemoryBudget memory{parts.limits.memory_max / 2};
+  // Each is half as large as the readers' share. `results` counts in the node's budget too.
+  MemoryBudget requests{parts.limits.memory_max / 2};
+  MemoryBudget results{parts.limits.memory_max / 2};
 };
 
 void ServeBatch(BatchParts& shared, ServerCall& call, const RequestReader& reader);

@@ -208,6 +208,24 @@ TEST_F(BatchTest, AClientThatDoesNotReadHoldsLittleMemoryAndLosesNoResult) {
   EXPECT_EQ(HeldAt(leader), 0u);
 }
 
+TEST_F(BatchTest, ManyClientsThatDoNotReadStarveNeitherSingleCallsNorSmallOperations) {
+  ASSERT_EQ(cluster_.Fill("t", 0, 20, 100'000), "OK");
+  ASSERT_EQ(cluster_.Call(1, PutOf("t", "k/small", "v")).reason(), "OK");
+  const int leader = cluster_.LeaderOf(id_);
+  for (int i = 0; i < 200; ++i) {
+    Send(leader, Gets(20).SerializeAsString(), /*stalled=*/true);
+    cluster_.RunFor(std::chrono::milliseconds(20));
+  }
+  EXPECT_LT(HeldAt(leader), size_t{132} << 20);
+  EXPECT_EQ(cluster_.Call(leader, GetOf("t", "k/0")).reason(), "OK");
+  v1::BatchRequest batch;
+  *batch.add_operations()->mutable_get() = GetOf("t", "k/small");
+  *batch.add_operations()->mutable_put() = PutOf("t", "k/other", "v");
+  const auto results = Await(leader, batch.SerializeAsString());
+  EXPECT_EQ(results->ReasonAt(0), "OK");
+  EXPECT_EQ(results->ReasonAt(1), "OK");
+}
+
 TEST_F(BatchTest, OpenBatchesLeaveMemoryForSingleCalls) {
   ASSERT_EQ(cluster_.Fill("t", 0, 1, 100'000), "OK");
   const int leader = cluster_.LeaderOf(id_);
