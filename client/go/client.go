@@ -53,6 +53,7 @@ type Client struct {
 	stampSlots sync.Map
 	// The keyLeaders of each topic that a KV has called.
 	keyLeaders sync.Map
+	keyLanes   keyLanes
 	lockLines  lockLines
 	// The node that has taken the last change of a topic.
 	changedAt atomic.Int32
@@ -95,7 +96,7 @@ func connect(
 	s := settingsOf(options)
 	c := &Client{onRetry: s.onRetry, ownLogger: s.logger}
 	c.nodes, c.newTopics.until = newPool(c), map[string]time.Time{}
-	c.lockLines.byName = map[lockName]*lockLine{}
+	c.lockLines.byName, c.keyLanes.byWay = map[lockName]*lockLine{}, map[keyWay]*keyLane{}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	list.discovered, list.pool = &discoveredNodes{changed: make(chan struct{}, 1)}, c.nodes
 	if !s.direct {

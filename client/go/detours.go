@@ -30,6 +30,17 @@ const (
 	controllerSearchesMax = 3
 )
 
+// noteFailedPart learns from a failed operation of a batch as from a call. It returns the link,
+// which is nil with a program's own balancer.
+func (r *route) noteFailedPart(err error) *link {
+	r.pool.mutex.Lock()
+	defer r.pool.mutex.Unlock()
+	if r.failedInPart = true; r.link != nil {
+		r.pool.noteResult(r.link, r, err)
+	}
+	return r.link
+}
+
 // The callers of the next four hold the mutex.
 
 // noteResult learns from the end of a call or stream.

@@ -14,8 +14,9 @@ import (
 const defaultProgressInterval = 5 * time.Second
 
 // Keys returns the generated stub of KeyService, with the client's nodes and credentials. Get and
-// List leave a node that does not answer, and a Watch there ends with Unavailable. A write is one
-// attempt. The caller handles unknown outcomes and resumes a Watch; [Client.KV] does both.
+// List leave a node that does not answer, and a Watch or a Batch there ends with Unavailable. A
+// write is one attempt. The caller handles unknown outcomes and resumes a Watch; [Client.KV] does
+// both.
 func (c *Client) Keys() pb.KeyServiceClient { return pb.NewKeyServiceClient(keyConnection{c}) }
 
 // History returns the generated stub of HistoryService, with the client's nodes and credentials.

@@ -4,9 +4,11 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -16,8 +18,12 @@ import (
 // when a node fails. Keys and values may be any bytes. Any goroutine may use it.
 //
 // A write commits at most once. Its failure is [ErrRefused] or [ErrUnknown], and a false condition
-// is also [ErrConflict]. A client has at most 64 concurrent stamped writes in a topic, and further
+// is also [ErrConflict]. A client has at most 256 concurrent stamped writes in a topic, and further
 // ones wait.
+//
+// Concurrent calls of a client share calls of KeyService.Batch, and wait up to a millisecond for
+// that. Each keeps its own context and outcome. Interceptors then see one stream, without the
+// values of the callers' contexts. A call whose context has outgoing gRPC metadata goes alone.
 type KV struct {
 	client  *Client
 	topic   string
@@ -84,7 +90,16 @@ func (kv *KV) Get(ctx context.Context, key string) (entry KeyEntry, found bool, 
 	if !kv.options.StaleOK {
 		w.hint = kv.leaderHint(request.GetBinaryKey())
 	}
-	answer, failure := readKeys(ctx, kv.client, w, kv.client.keys.Get, request, &request.Timeout)
+	limited, c := kv.client.limitLazily(ctx), kv.client
+	defer limited.release()
+	limit := keyAttemptTimeout
+	answer, failure := repeat(limited, c, func(ctx *lazyLimit) (*pb.GetKeyResponse, *Error, bool) {
+		var wait time.Duration
+		request.Timeout, wait = c.nodes.attemptTimes(w.hint, limit)
+		a := c.gather(ctx, &w, wait, request)
+		limit = nextKeyTimeout(limit, request.Timeout, a.failure)
+		return a.get, a.failure, a.failure != nil && c.retryable(a.failure)
+	})
 	if failure != nil {
 		return KeyEntry{}, false, failure.during("get a key of " + kv.topic)
 	}
@@ -92,6 +107,27 @@ func (kv *KV) Get(ctx context.Context, key string) (entry KeyEntry, found bool, 
 		return KeyEntry{Key: key, Version: VersionAbsent}, false, nil
 	}
 	return keyEntryOf(answer.Entry), true, nil
+}
+
+// GetMany returns the entries of any number of keys, in their order. An absent key has a nil value
+// and [VersionAbsent]. Each entry comes from a [KV.Get] of its own, so they are not one snapshot,
+// and without a deadline each gets 30 seconds. GetMany fails if one of them fails.
+func (kv *KV) GetMany(ctx context.Context, keys []string) ([]KeyEntry, error) {
+	entries := make([]KeyEntry, len(keys))
+	var taken atomic.Int64
+	getters, ctx := errgroup.WithContext(ctx)
+	for range min(len(keys), openCallsMax*batchOperationsMax) {
+		getters.Go(func() (err error) {
+			for i := taken.Add(1) - 1; i < int64(len(keys)) && err == nil; i = taken.Add(1) - 1 {
+				entries[i], _, err = kv.Get(ctx, keys[i])
+			}
+			return err
+		})
+	}
+	if err := getters.Wait(); err != nil {
+		return nil, err
+	}
+	return entries, nil
 }
 
 // List returns all entries with a prefix, sorted by key. They are not one snapshot, but a key that
@@ -102,13 +138,8 @@ func (kv *KV) List(ctx context.Context, prefix string) ([]KeyEntry, error) {
 		PrefixKind: &pb.ListRequest_BinaryPrefix{BinaryPrefix: []byte(prefix)}}
 	var pages [][]KeyEntry
 	codec := &listCodec{}
-	list := func(
-		ctx context.Context, request *pb.ListRequest, options ...grpc.CallOption,
-	) (*pb.ListResponse, error) {
-		return kv.client.keys.List(ctx, request, append(options, grpc.ForceCodecV2(codec))...)
-	}
 	for more := true; more; more = request.PageToken != "" {
-		page, failure := readKeys(ctx, kv.client, routeOptions{}, list, request, &request.Timeout)
+		page, failure := kv.client.listPage(ctx, request, codec)
 		if failure != nil {
 			return nil, failure.during("list the keys of " + kv.topic)
 		}
@@ -132,18 +163,17 @@ func nextKeyTimeout(usual time.Duration, sent *durationpb.Duration, failure *Err
 	return usual
 }
 
-// readKeys repeats a read. It sets the request's field `timeout` for each attempt.
-func readKeys[Request, Answer any](
-	ctx context.Context, c *Client, w routeOptions,
-	call func(context.Context, *Request, ...grpc.CallOption) (*Answer, error), request *Request,
-	timeout **durationpb.Duration,
-) (*Answer, *Error) {
+// listPage leaves the page's entries in the codec.
+func (c *Client) listPage(
+	ctx context.Context, request *pb.ListRequest, codec *listCodec,
+) (*pb.ListResponse, *Error) {
+	var w routeOptions
 	limit := keyAttemptTimeout
-	return retryLoop(ctx, c, func(ctx context.Context) (*Answer, *Error, bool) {
-		var wait time.Duration
-		*timeout, wait = c.nodes.attemptTimes(w.hint, limit)
-		answer, failure, again := invokeOnce(ctx, c, &w, wait, call, request)
-		limit = nextKeyTimeout(limit, *timeout, failure)
-		return answer, failure, again
+	return retryLoop(ctx, c, func(ctx context.Context) (*pb.ListResponse, *Error, bool) {
+		request.Timeout = durationpb.New(limit)
+		page, failure, again := invokeOnce(
+			ctx, c, &w, limit+answerGrace, c.keys.List, request, grpc.ForceCodecV2(codec))
+		limit = nextKeyTimeout(limit, request.Timeout, failure)
+		return page, failure, again
 	})
 }

@@ -7,21 +7,23 @@ package quorum
 import (
 	"context"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/peer"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 const (
-	// Further writes of a client's KVs to the topic wait, because partitions must remember each id.
+	// Further writes of a client's KVs to the topic wait, because each needs an id, and a partition
+	// remembers only 10,000. So many fill two batches.
+	stampSlotsMax = 256
 	// Each shard has so many slots of its own.
-	stampSlotsMax = 64
+	shardSlotsMax = 64
 	// After one vain wait for a stamp, leases and lock releases do not wait for so long. Otherwise
 	// the waits of a loop that renews several keys would add up to their TTL.
 	stampShortageTime = 30 * time.Second
@@ -36,21 +38,33 @@ const (
 type keyTopic struct {
 	id         uint64
 	partitions uint32
-	// The *pb.KeyEntry of a recent write, by partition.
-	written sync.Map
+
+	mutex sync.Mutex
+	// The position of a recent write, by partition.
+	written map[uint32]Token
 }
 
-// lastWrite returns nil if the client has not written to the Txn's partition yet. It hashes the
-// whole key, because with key.partitioner=prefix a node ignores the offset unless the Txn names its
-// partition.
-func (t *keyTopic) lastWrite(txn *pb.TxnRequest) *pb.KeyEntry {
+func newKeyTopic(id uint64, partitions uint32) *keyTopic {
+	return &keyTopic{id: id, partitions: partitions, written: map[uint32]Token{}}
+}
+
+func (t *keyTopic) noteWrite(entry *pb.KeyEntry) {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	t.written[entry.GetPartition()] = Token{entry.GetLeaderEpoch(), entry.GetOffset()}
+}
+
+// lastWrite returns the zero value if the client has not written to the Txn's partition yet. It
+// hashes the whole key, because with key.partitioner=prefix a node ignores the offset unless the
+// Txn names its partition.
+func (t *keyTopic) lastWrite(txn *pb.TxnRequest) Token {
 	partition := txn.GetPartition()
 	if txn.Partition == nil {
 		partition = PartitionOfKey(firstKey(txn), t.partitions)
 	}
-	found, _ := t.written.Load(partition)
-	entry, _ := found.(*pb.KeyEntry)
-	return entry
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	return t.written[partition]
 }
 
 // firstKey returns the first key that a Txn writes, or nil.
@@ -85,20 +99,29 @@ type stampSlots struct {
 	free []identity
 }
 
-func (s *stampSlots) take(ctx context.Context, c *Client) (identity, *Error) {
+func (c *Client) stampSlotsOf(topic string) *stampSlots {
+	slots, found := c.stampSlots.Load(topic)
+	if !found {
+		slots, _ = c.stampSlots.LoadOrStore(topic, &stampSlots{busy: make(busySlots, stampSlotsMax)})
+	}
+	return slots.(*stampSlots)
+}
+
+// take returns nil if no id is free.
+func (s *stampSlots) take() *pb.ProducerStamp {
 	s.mutex.Lock()
-	if last := len(s.free) - 1; last >= 0 {
-		defer s.mutex.Unlock()
-		id := s.free[last]
-		s.free = s.free[:last]
-		return id, nil
+	defer s.mutex.Unlock()
+	last := len(s.free) - 1
+	if last < 0 {
+		return nil
 	}
-	s.mutex.Unlock()
-	if ctx.Err() != nil {
-		return identity{}, interrupted(ctx, nil)
-	}
-	id, _, failure := c.initProducer(ctx, &pb.InitProducerRequest{})
-	return id, failure
+	id := s.free[last]
+	s.free = s.free[:last]
+	return stampOf(id)
+}
+
+func stampOf(id identity) *pb.ProducerStamp {
+	return &pb.ProducerStamp{ProducerId: &id.id, ProducerEpoch: &id.epoch, BaseSequence: new(int64(0))}
 }
 
 // release takes nil for an id that was dropped.
@@ -110,19 +133,10 @@ func (s *stampSlots) release(used *pb.ProducerStamp) {
 	}
 }
 
-// write follows a replaced topic, unless it is given a topic id.
-func (kv *KV) write(ctx context.Context, txn Txn, topicID *uint64) ([]KeyEntry, *Error) {
-	w, failure := kv.newWrite(txn, topicID)
-	if failure != nil {
-		return nil, failure
-	}
-	return kv.send(ctx, w, txn)
-}
-
 // send takes the write that newWrite has made of the Txn.
-func (kv *KV) send(ctx context.Context, w *keyWrite, txn Txn) ([]KeyEntry, *Error) {
-	ctx, release := kv.client.limit(ctx)
-	defer release()
+func (kv *KV) send(caller context.Context, w *keyWrite, txn Txn) ([]KeyEntry, *Error) {
+	ctx := kv.client.limitLazily(caller)
+	defer ctx.release()
 	w.route.hint = kv.leaderHint(firstKey(w.request.Txn))
 	ttl, plainTimeout := txn.leaseTTL(), defaultTimeout/2
 	if ttl > 0 {
@@ -152,8 +166,10 @@ type keyWrite struct {
 	request  *pb.CommitRequest
 	pinnedID *uint64
 	route    routeOptions
-	timeout  time.Duration
-	slots    *stampSlots
+	// Whether it needs a call of its own, because a lease or a lock depends on it.
+	alone   bool
+	timeout time.Duration
+	slots   *stampSlots
 	// Whether Commit is not available, and has certainly written nothing.
 	unstampable bool
 	// The end of the wait for a slot and its ids.
@@ -165,25 +181,26 @@ type keyWrite struct {
 	shard *Shard
 }
 
+// newWrite returns a write that follows a replaced topic, unless it is given a topic id.
 func (kv *KV) newWrite(txn Txn, topicID *uint64) (*keyWrite, *Error) {
 	request, failure := kv.requestOf(txn, topicID)
 	if failure != nil {
 		return nil, failure
 	}
+	leases := slices.ContainsFunc(txn.Puts, func(put Put) bool { return put.TTL != 0 })
 	return &keyWrite{client: kv.client, request: &pb.CommitRequest{Txn: request}, pinnedID: topicID,
-		route: routeOptions{pace: pace{transfer: isLarge(request)}}}, nil
+		alone: leases, route: routeOptions{pace: pace{transfer: isLarge(request)}}}, nil
 }
 
 // sendPlain repeats a Txn only while it is refused.
-func (w *keyWrite) sendPlain(ctx context.Context, timeout time.Duration) (*pb.TxnResponse, *Error) {
-	c := w.client
+func (w *keyWrite) sendPlain(ctx *lazyLimit, timeout time.Duration) (*pb.TxnResponse, *Error) {
 	w.request.Txn.Timeout = durationpb.New(timeout)
 	// A transfer must stay at its node, because it cannot be repeated.
 	w.route.pace.moves = 1
 	// A follower can repeat the Txn if the leader dies.
 	w.route.hint = 0
-	return retryLoop(ctx, c, func(ctx context.Context) (*pb.TxnResponse, *Error, bool) {
-		answer, failure, again := w.sendOnce(ctx, timeout+answerGrace, c.keys.Txn)
+	return repeat(ctx, w.client, func(ctx *lazyLimit) (*pb.TxnResponse, *Error, bool) {
+		answer, failure, again := w.sendOnce(ctx, timeout+answerGrace, w.request.Txn)
 		return answer, failure, again && failure.outcome == ErrRefused
 	})
 }
@@ -216,10 +233,8 @@ func (s busySlots) enter(ctx context.Context, wait time.Duration) *Error {
 }
 
 // commit takes the TTL of the lease that depends on the write, or 0.
-func (w *keyWrite) commit(ctx context.Context, ttl time.Duration) (*pb.TxnResponse, *Error) {
-	slots, _ := w.client.stampSlots.LoadOrStore(
-		w.request.Txn.Topic, &stampSlots{busy: make(busySlots, stampSlotsMax)})
-	w.slots, w.timeout = slots.(*stampSlots), keyAttemptTimeout
+func (w *keyWrite) commit(ctx *lazyLimit, ttl time.Duration) (*pb.TxnResponse, *Error) {
+	w.slots, w.timeout = w.client.stampSlotsOf(w.request.Txn.Topic), keyAttemptTimeout
 	if !w.slots.served.Load() {
 		// A tenant's Commit that a failed leader leaves in doubt would rule out the plain Txn.
 		w.route.hint = 0
@@ -252,42 +267,47 @@ func (w *keyWrite) commit(ctx context.Context, ttl time.Duration) (*pb.TxnRespon
 		return nil, failure
 	}
 	defer func() { w.slots.release(w.request.Producer); <-busy }()
-	return retryLoop(ctx, w.client, w.attempt)
+	return repeat(ctx, w.client, w.attempt)
 }
 
 // stamp fills in the topic id and the stamp, if the request lacks them. It leaves half of the time
 // for a plain Txn: ids come from the controller, but a partition takes writes without it.
 func (w *keyWrite) stamp(ctx context.Context) *Error {
-	deadline, _ := ctx.Deadline()
-	ctx, cancel := context.WithTimeout(ctx, min(time.Until(deadline)/2, time.Until(w.stampBy)))
-	defer cancel()
 	txn := w.request.Txn
 	if topic := w.slots.topic.Load(); txn.TopicId == nil && topic != nil {
 		txn.TopicId = &topic.id
 	}
+	if w.request.Producer == nil {
+		w.request.Producer = w.slots.take()
+	}
+	if txn.TopicId != nil && w.request.Producer != nil {
+		return nil
+	}
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithTimeout(ctx, min(time.Until(deadline)/2, time.Until(w.stampBy)))
+	defer cancel()
+	if ctx.Err() != nil {
+		return interrupted(ctx, nil)
+	}
 	if txn.TopicId == nil {
-		if ctx.Err() != nil {
-			return interrupted(ctx, nil)
-		}
 		described, failure := w.client.describeForKeys(ctx, txn.Topic)
 		if failure != nil {
 			return failure
 		}
 		txn.TopicId = new(described.TopicId)
-		w.slots.topic.Store(&keyTopic{id: described.TopicId, partitions: described.PartitionCount})
+		w.slots.topic.Store(newKeyTopic(described.TopicId, described.PartitionCount))
 	}
 	if w.request.Producer == nil {
-		id, failure := w.slots.take(ctx, w.client)
+		id, _, failure := w.client.initProducer(ctx, &pb.InitProducerRequest{})
 		if failure != nil {
 			return failure
 		}
-		w.request.Producer = &pb.ProducerStamp{
-			ProducerId: &id.id, ProducerEpoch: &id.epoch, BaseSequence: new(int64(0))}
+		w.request.Producer = stampOf(id)
 	}
 	return nil
 }
 
-func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) {
+func (w *keyWrite) attempt(ctx *lazyLimit) (*pb.TxnResponse, *Error, bool) {
 	if failure := w.stamp(ctx); failure != nil {
 		w.unstampable = true
 		return nil, failure.with(ErrRefused), false
@@ -298,26 +318,25 @@ func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) 
 	topic := w.slots.topic.Load()
 	if topic == nil || topic.id != *txn.TopicId {
 		// A lock names its own topic id, for which no write is known.
-		topic = &keyTopic{partitions: 1}
+		topic = newKeyTopic(0, 1)
 	}
 	if !w.request.Retry {
 		// No attempt can lie below this write, so a full producer table can still judge a retry.
-		last := topic.lastWrite(txn)
-		w.request.CommittedOffset, w.request.CommittedEpoch = last.GetOffset(), last.GetLeaderEpoch()
+		known := topic.lastWrite(txn)
 		if w.shard != nil {
-			known := w.shard.committedRecord()
-			w.request.CommittedOffset, w.request.CommittedEpoch = known.Offset, known.Epoch
+			known = w.shard.committedRecord()
 		}
+		w.request.CommittedOffset, w.request.CommittedEpoch = known.Offset, known.Epoch
 	}
 	if w.attemptTime != nil {
 		// It grows by itself, so the pace must not double it.
 		limit, w.route.pace = w.attemptTime(w.attempts), pace{}
 	}
 	w.attempts++
-	answer, failure, again := w.sendOnce(ctx, limit, w.call)
+	answer, failure, again := w.sendOnce(ctx, limit, w.request)
 	w.timeout = nextKeyTimeout(w.timeout, txn.Timeout, failure)
 	if entries := answer.GetEntries(); len(entries) > 0 {
-		topic.written.Store(entries[0].GetPartition(), entries[0])
+		topic.noteWrite(entries[0])
 		w.slots.served.Store(true)
 	}
 	switch {
@@ -326,7 +345,7 @@ func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) 
 	case w.request.Retry || failure.outcome == ErrUnknown:
 		w.request.Retry = true
 		return nil, failure.with(ErrUnknown), again && failure.Metadata["final"] != "true"
-	case failure.Code == codes.Unimplemented:
+	case failure.Code == codes.Unimplemented && failure.cause != errNoBatch:
 		w.unstampable = true
 		w.slots.unservedAt.Store(new(time.Now()))
 	case failure.Is(ErrFenced), failure.Reason == "OUT_OF_ORDER_SEQUENCE",
@@ -339,31 +358,26 @@ func (w *keyWrite) attempt(ctx context.Context) (*pb.TxnResponse, *Error, bool) 
 	return answer, failure, again
 }
 
-// call makes Commit look like Txn.
-func (w *keyWrite) call(
-	ctx context.Context, _ *pb.TxnRequest, options ...grpc.CallOption,
-) (*pb.TxnResponse, error) {
-	// Without a buffer, gRPC cannot hide an attempt, whatever the program's service config says.
-	options = append(options, grpc.MaxRetryRPCBufferSize(0))
-	answer, err := w.client.commits.Commit(ctx, w.request, options...)
-	if answer.GetDuplicate() && !w.request.Retry {
+// sendOnce makes one attempt with the Commit or its Txn. A shard's write waits and warns as its
+// appends do.
+func (w *keyWrite) sendOnce(
+	ctx *lazyLimit, limit time.Duration, request proto.Message,
+) (_ *pb.TxnResponse, _ *Error, again bool) {
+	var a keyAnswer
+	if w.alone {
+		a = w.client.callAlone(ctx, &w.route, limit, request)
+	} else {
+		a = w.client.gather(ctx, &w.route, limit, request)
+	}
+	if a.duplicate && !w.request.Retry {
 		// Success would be unsafe: two clones of a machine share an id, and both would win.
 		w.request.Producer = nil
-		return nil, &Error{Code: codes.Unavailable, Reason: "COMMIT_UNKNOWN",
+		a = keyAnswer{failure: &Error{Code: codes.Unavailable, Reason: "COMMIT_UNKNOWN",
 			Message: "the write's stamp was already stored, so a proxy has repeated the call, or " +
 				"another writer has this producer id; read the key, and turn off the proxy's retries",
-			Metadata: map[string]string{"final": "true"}}
+			Metadata: map[string]string{"final": "true"}}}
 	}
-	return answer.GetTxn(), err
-}
-
-type txnCall = func(context.Context, *pb.TxnRequest, ...grpc.CallOption) (*pb.TxnResponse, error)
-
-// sendOnce makes one attempt. A shard's write waits and warns as its appends do.
-func (w *keyWrite) sendOnce(
-	ctx context.Context, limit time.Duration, call txnCall,
-) (_ *pb.TxnResponse, _ *Error, again bool) {
-	answer, failure, again := w.client.writeOnce(ctx, &w.route, limit, call, w.request.Txn)
+	answer, failure, again := w.client.judgeWrite(a, w.request.Txn)
 	if w.shard != nil && failure != nil {
 		again = again || renewable(failure, false, true)
 		w.shard.writer.buffer.obstacles.note(w, w.shard.writer.at, failure)
@@ -371,23 +385,22 @@ func (w *keyWrite) sendOnce(
 	return answer, failure, again
 }
 
-// writeOnce is like invokeOnce, and its error has the outcome of this attempt.
-func (c *Client) writeOnce(
-	ctx context.Context, w *routeOptions, limit time.Duration, call txnCall, request *pb.TxnRequest,
+// judgeWrite gives a failure the outcome of this attempt.
+func (c *Client) judgeWrite(
+	a keyAnswer, request *pb.TxnRequest,
 ) (_ *pb.TxnResponse, _ *Error, again bool) {
-	var node peer.Peer
-	answer, failure, again := invokeOnce(ctx, c, w, limit, call, request, grpc.Peer(&node))
+	failure, outcome := a.failure, ErrUnknown
 	switch {
-	case failure == nil && len(answer.GetEntries()) == len(request.Puts)+len(request.Deletes):
-		return answer, nil, false
+	case failure == nil && len(a.txn.GetEntries()) == len(request.Puts)+len(request.Deletes):
+		return a.txn, nil, false
 	case failure == nil:
-		failure = &Error{Code: codes.Unknown, Message: "malformed response: entries are missing"}
-	case failure.Is(errConditionFailed):
-		failure.cause = ErrConflict
-		fallthrough
-	case node.Addr == nil, failure.Metadata["outcome"] == "refused",
-		failure.Code == codes.Unimplemented, failure.Code == codes.InvalidArgument:
-		return nil, failure.with(ErrRefused), again
+		return nil, &Error{Code: codes.Unknown, outcome: ErrUnknown,
+			Message: "malformed response: entries are missing"}, false
+	case failure.Is(errConditionFailed) && !a.shared:
+		failure.cause, outcome = ErrConflict, ErrRefused
+	case a.unsent, failure.Metadata["outcome"] == "refused",
+		!a.shared && (failure.Code == codes.Unimplemented || failure.Code == codes.InvalidArgument):
+		outcome = ErrRefused
 	}
-	return nil, failure.with(ErrUnknown), again
+	return nil, failure.with(outcome), c.retryable(failure)
 }

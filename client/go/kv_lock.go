@@ -125,7 +125,7 @@ func (l *Lock) Txn(ctx context.Context, txn Txn) ([]KeyEntry, error) {
 	action, fence := "write keys of "+l.kv.topic, int64(len(txn.Conditions))
 	if l.Held() {
 		txn.Conditions = slices.Concat(txn.Conditions, l.ifHeld())
-		entries, failure := l.kv.write(ctx, txn, l.topicID)
+		entries, failure := l.write(ctx, txn)
 		if failure == nil {
 			return entries, nil
 		}
@@ -137,6 +137,15 @@ func (l *Lock) Txn(ctx context.Context, txn Txn) ([]KeyEntry, error) {
 	}
 	return nil, &Error{
 		Code: codes.Aborted, action: action, outcome: ErrRefused, cause: context.Cause(l.life)}
+}
+
+func (l *Lock) write(ctx context.Context, txn Txn) ([]KeyEntry, *Error) {
+	w, failure := l.kv.newWrite(txn, l.topicID)
+	if failure != nil {
+		return nil, failure
+	}
+	w.alone = true
+	return l.kv.send(ctx, w, txn)
 }
 
 // limits returns the contexts of the attempts to acquire, and of the waits between them.
@@ -282,8 +291,10 @@ func (l *Lock) release(ctx context.Context, limit time.Duration, held bool) (los
 	w, failure := l.kv.newWrite(deletion, l.topicID)
 	if held && failure == nil {
 		// Only a stamp tells a key that was taken away from a Delete that a proxy has repeated.
-		w.attemptTime = l.attemptTime
-		_, failure = w.commit(ctx, l.options.TTL)
+		w.attemptTime, w.alone = l.attemptTime, true
+		limited := l.kv.client.limitLazily(ctx)
+		defer limited.release()
+		_, failure = w.commit(limited, l.options.TTL)
 	}
 	failures, inDoubt := 0, orZero(failure).outcome == ErrUnknown
 	if !held || failure != nil && !l.provesLoss(failure) {
@@ -355,5 +366,5 @@ func (l *Lock) send(
 		w.avoid = nil
 	}
 	defer func() { l.avoid = w.avoid }()
-	return c.writeOnce(ctx, &w, l.attemptTime(failures), c.keys.Txn, request)
+	return c.judgeWrite(c.callAlone(ctx, &w, l.attemptTime(failures), request), request)
 }

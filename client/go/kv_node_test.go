@@ -3,10 +3,14 @@ package quorum_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	quorum "github.com/quorum-log/quorum/client/go"
 	"github.com/quorum-log/quorum/client/go/quorumtest"
+	"google.golang.org/grpc"
 )
 
 func TestKVWithANode(t *testing.T) {
@@ -50,6 +54,47 @@ func TestKVWithANode(t *testing.T) {
 		}
 		return nil
 	}), quorum.ErrLost)
+}
+
+func TestConcurrentCallsOfKeysWithANode(t *testing.T) {
+	var batches atomic.Int32
+	ctx, client := t.Context(), quorumtest.Start(t).Connect(t, grpc.WithChainStreamInterceptor(func(
+		ctx context.Context, kind *grpc.StreamDesc, to *grpc.ClientConn, method string,
+		open grpc.Streamer, options ...grpc.CallOption,
+	) (grpc.ClientStream, error) {
+		batches.Add(1)
+		return open(ctx, kind, to, method, options...)
+	}))
+	config := map[string]string{"cleanup.policy": "compact", "key.partitioner": "murmur2"}
+	check(client.CreateTopic(ctx, "t", &quorum.TopicOptions{Partitions: 3, Config: config}))
+	kv, keys := client.KV("t"), []string{"absent"}
+	var writers sync.WaitGroup
+	for i := range 300 {
+		key, create := fmt.Sprint("k\xff", i), &quorum.PutOptions{If: quorum.IfAbsent()}
+		keys = append(keys, key, key)
+		writers.Go(func() {
+			must(kv.Put(ctx, key, []byte(key), create))
+			_, err := kv.Put(ctx, key, nil, create)
+			expect(t, err, quorum.ErrRefused, quorum.ErrConflict)
+			_, _, err = client.KV("missing").Get(ctx, key)
+			expect(t, err, quorum.ErrNotFound)
+		})
+	}
+	writers.Wait()
+	entries := must(kv.GetMany(ctx, keys))
+	if first := entries[0]; first.Value != nil || first.Version != quorum.VersionAbsent {
+		t.Errorf("got %+v", first)
+	}
+	for i, key := range keys {
+		if entries[i].Key != key || i > 0 && string(entries[i].Value) != key {
+			t.Errorf("got %+v, want %q", entries[i], key)
+		}
+	}
+	_, err := client.KV("missing").GetMany(ctx, keys)
+	expect(t, err, quorum.ErrNotFound)
+	if len(must(kv.GetMany(ctx, nil))) != 0 || batches.Load() == 0 {
+		t.Errorf("got entries without a key, or %d batches", batches.Load())
+	}
 }
 
 func TestAnEmptyConditionMeansThatTheKeyIsAbsent(t *testing.T) {

@@ -28,6 +28,10 @@ type keyCall struct {
 	request proto.Message
 	// Each is an error, or a message in the text format.
 	answers chan any
+	// Nil unless it is an operation of a batch.
+	batch *shownBatch
+	// The operation's deadline_ms.
+	limit time.Duration
 }
 
 // answer returns when the client has done all that follows.
@@ -42,6 +46,9 @@ func (c keyCall) answer(answers ...any) {
 func showingKeyCalls(calls chan<- keyCall) grpc.ServerOption {
 	return grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		method, _ := grpc.MethodFromServerStream(stream)
+		if method == pb.KeyService_Batch_FullMethodName {
+			return showBatch(stream, calls)
+		}
 		pair := map[string][]proto.Message{
 			pb.KeyService_Get_FullMethodName:       {&pb.GetKeyRequest{}, &pb.GetKeyResponse{}},
 			pb.KeyService_List_FullMethodName:      {&pb.ListRequest{}, &pb.ListResponse{}},
@@ -51,7 +58,7 @@ func showingKeyCalls(calls chan<- keyCall) grpc.ServerOption {
 
 			pb.TurnService_AwaitTurn_FullMethodName: {&pb.AwaitTurnRequest{}, &pb.AwaitTurnResponse{}},
 		}[method]
-		call := keyCall{pair[0], make(chan any, 99)}
+		call := keyCall{request: pair[0], answers: make(chan any, 99)}
 		if err := stream.RecvMsg(call.request); err != nil {
 			return err
 		}
@@ -290,7 +297,7 @@ func TestEachOutstandingWriteHasItsOwnProducerID(t *testing.T) {
 		for range stampSlotsMax + 1 {
 			writers.Go(func() { must(0, kv.client.KV("t").Delete(t.Context(), "k", nil)) })
 		}
-		synctest.Wait()
+		time.Sleep(2 * gatherWaitMax)
 		expectEqual(t, len(calls), stampSlotsMax)
 		ids := map[int64]bool{}
 		for i := range stampSlotsMax + 1 {
@@ -302,7 +309,7 @@ func TestEachOutstandingWriteHasItsOwnProducerID(t *testing.T) {
 		writers.Wait()
 		slots, _ := kv.client.stampSlots.Load("t")
 		slots.(*stampSlots).free = []identity{{id: 1, epoch: math.MaxInt32 - 1}}
-		for _, want := range []string{"1/2147483646", "65/0"} {
+		for _, want := range []string{"1/2147483646", "257/0"} {
 			go kv.Delete(t.Context(), "k", nil)
 			call := <-calls
 			expectEqual(t, call.stamp(), want)

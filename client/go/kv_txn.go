@@ -99,7 +99,11 @@ func (kv *KV) Delete(ctx context.Context, key string, options *DeleteOptions) er
 // Txn returns an entry for each put, and then for each delete. After [ErrConflict], "condition" in
 // [Error.Metadata] is the index of the false condition.
 func (kv *KV) Txn(ctx context.Context, txn Txn) ([]KeyEntry, error) {
-	entries, failure := kv.write(ctx, txn, nil)
+	var entries []KeyEntry
+	w, failure := kv.newWrite(txn, nil)
+	if failure == nil {
+		entries, failure = kv.send(ctx, w, txn)
+	}
 	if failure != nil {
 		return nil, failure.during("write keys of " + kv.topic)
 	}

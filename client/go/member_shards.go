@@ -146,7 +146,7 @@ func (m *member) onGrant(grant *pb.LeadResponse_Grant_Partition) {
 	shard := &Shard{writer: newWriter(b, partitionName{m.topic, s.index}, m.topicID, id),
 		table: s.table, token: token, lease: &m.leaseEnd, timeout: m.timeout, done: make(chan struct{})}
 	shard.owner = &pb.TxnRequest_Owner{ProducerId: &id.id, ProducerEpoch: &id.epoch}
-	shard.busy = make(busySlots, stampSlotsMax)
+	shard.busy = make(busySlots, shardSlotsMax)
 	shard.life, shard.end = context.WithCancelCause(m.values)
 	shard.writer.onEnd, shard.writer.belongsToShard = shard.end, true
 	if f := s.feed; s.table != nil {

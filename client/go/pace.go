@@ -35,6 +35,12 @@ func (p pace) limit(usual time.Duration) time.Duration {
 	return min(usual<<min(p.expiries, 8), transferTimeout)
 }
 
+// hurries reports whether an attempt is short, during an election or by a hint. Such an attempt
+// keeps its limit, and says nothing about the link.
+func (p pace) hurries(limit time.Duration) bool {
+	return (limit == electionAttemptTimeout || limit == hintedWait) && !p.transfer
+}
+
 // stays reports whether the attempt must not leave a silent node. Its own bytes may be what delays
 // the probes, and they would do that at every node. So may those of other calls.
 func (p pace) stays() bool { return p.moves >= 2 || p.transfer && p.moves == 1 }

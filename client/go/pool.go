@@ -145,7 +145,7 @@ func (p *pool) find(fits func(*link) bool) *link {
 
 // Pick takes the node that the call's route prefers, and otherwise the nodes in turn.
 func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
-	r, _ := info.Ctx.Value(routeKey{}).(*route)
+	r := routeOf(info.Ctx)
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	p.turn++
@@ -175,7 +175,9 @@ func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 		p.mutex.Lock()
 		defer p.mutex.Unlock()
 		delete(l.routes, r)
-		p.noteResult(l, r, done.Err)
+		if done.Err != nil || !r.failedInPart {
+			p.noteResult(l, r, done.Err)
+		}
 	}}, nil
 }
 

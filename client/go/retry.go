@@ -65,6 +65,13 @@ func retryLoop[Answer any](
 ) (Answer, *Error) {
 	ctx, release := c.limit(ctx)
 	defer release()
+	return repeat(ctx, c, try)
+}
+
+// repeat is retryLoop for a context that is limited already.
+func repeat[Context context.Context, Answer any](
+	ctx Context, c *Client, try func(Context) (_ Answer, _ *Error, again bool),
+) (Answer, *Error) {
 	var last *Error
 	for failures := 0; ; failures++ {
 		answer, failure, again := try(ctx)
@@ -127,8 +134,7 @@ func invokeOnce[Request, Answer any](
 		// A retry by gRPC would give the next node only the rest of this time, and so cast doubt on it.
 		options = append(options, grpc.MaxRetryRPCBufferSize(0))
 	}
-	// A short attempt, during an election or by a hint, says nothing about the link.
-	hurried := (limit == electionAttemptTimeout || limit == hintedWait) && !w.pace.transfer
+	hurried := w.pace.hurries(limit)
 	if !hurried {
 		limit = w.pace.limit(limit)
 	}

@@ -233,12 +233,13 @@ func TestATxnWaitsForALeaderAsLongAsTheShardLives(t *testing.T) {
 
 func TestTheTxnsOfAShardDelayNoOtherWrites(t *testing.T) {
 	compareTest(t, ProducerOptions{}, func(c *comparing) {
-		for range stampSlotsMax + 1 {
+		for range shardSlotsMax + 1 {
 			c.set()
 		}
-		expectEqual(c.t, len(c.keyCalls), stampSlotsMax)
+		time.Sleep(2 * gatherWaitMax)
+		expectEqual(c.t, len(c.keyCalls), shardSlotsMax)
 		go c.client.KV("t").Delete(c.t.Context(), "k", nil)
-		synctest.Wait()
-		expectEqual(c.t, len(c.keyCalls), stampSlotsMax+1)
+		time.Sleep(2 * gatherWaitMax)
+		expectEqual(c.t, len(c.keyCalls), shardSlotsMax+1)
 	})
 }

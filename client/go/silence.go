@@ -194,6 +194,12 @@ func (p *pool) suspectBusy() { p.suspect(func(l *link) bool { return len(l.route
 
 type routeKey struct{}
 
+// routeOf returns nil unless the context is that of a route.
+func routeOf(ctx context.Context) *route {
+	r, _ := ctx.Value(routeKey{}).(*route)
+	return r
+}
+
 // routeOptions is what a call or stream asks of the pool.
 type routeOptions struct {
 	// The node to take if it is usable; 0 means any.
@@ -214,9 +220,11 @@ type route struct {
 	pool   *pool
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	// The pool's mutex guards these two. The link is nil until gRPC has picked.
+	// The pool's mutex guards these three. The link is nil until gRPC has picked.
 	link   *link
 	hinted bool
+	// Whether an operation of its batch has failed, so that a normal end does not speak for the node.
+	failedInPart bool
 
 	mutex   sync.Mutex
 	timer   *time.Timer
