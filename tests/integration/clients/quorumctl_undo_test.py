@@ -193,9 +193,11 @@ class UndoTest(UndoCase):
         keys.fill(old)
         times = from_now_on()
         # Of each three keys, one is created, one is overwritten, and one is deleted.
-        keys.fill({f"k{number:03}": "bad" for number in range(300)})
+        # With a longer value, OLD travels with the deletions, so even the first write is held.
+        bad = "bad" * len(OLD)
+        keys.fill({f"k{number:03}": bad for number in range(300)})
         keys.must("Txn", deletes=[{"key": f"k{number:03}"} for number in range(2, 300, 3)])
-        later = {f"k{number:03}": ("good", "bad")[number % 2] for number in range(0, 300, 7)}
+        later = {f"k{number:03}": ("good", bad)[number % 2] for number in range(0, 300, 7)}
         with self.held_undo(f"raced --prefix=k {times}") as process:
             keys.fill(later)
             keys.must("Delete", key="k001")
