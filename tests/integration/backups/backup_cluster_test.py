@@ -108,7 +108,7 @@ class ChangingClusterTest(BackupCase):
         self.cluster.kill(3)
         self.assertIn("--stale-ok", self.ctl("backup t --to=saved --timeout=4s", code=4))
         for line in ("read t:0 --timeout=4s", "tail t:0 --until-end --timeout=4s",
-                     "tail t:0 --until-end", "get keys k --timeout=4s", "list keys --timeout=4s"):
+                     "get keys k --timeout=4s", "list keys --timeout=4s"):
             self.assertIn("with --stale-ok", self.ctl(line, code=4), line)
         self.assertNotIn("with --stale-ok", self.ctl("tail t:0 --last=1 --timeout=4s", code=4))
         for verb in ("read t:0", "tail t:0 --until-end"):
