@@ -1,7 +1,4 @@
-{{/*
-Not empty if the Job of issuer.yaml makes the certificate. tls.generate is absent after
---reuse-values from 0.9.0, which keeps such a release as it is.
-*/}}
+{{/* Not empty if the Job of issuer.yaml makes the certificate. */}}
 {{- define "quorum.generates" -}}
 {{ if and .Values.tls.generate (not (or .Values.tls.secretName .Values.tls.certManager)) }}true{{ end }}
 {{- end }}
