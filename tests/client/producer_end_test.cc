@@ -140,6 +140,21 @@ TEST_F(ProducerTest, Close_EndsACallbackThatRetriesEveryRefusal) {
   }
 }
 
+TEST_F(ProducerTest, Close_EndsACallbackThatAppendsTwiceAtEveryRefusal) {
+  int calls = 0;
+  std::function<void(AppendOutcome)> retry;
+  Producer producer(*client_);
+  retry = [&](const AppendOutcome&) {
+    ++calls;
+    producer.Append(SpecOf("again"), retry);
+    producer.Append(SpecOf("dead letter"), retry);
+  };
+  producer.Close(Duration(0));
+  producer.Append(SpecOf("v"), retry);
+  producer.Close(Duration(0));
+  EXPECT_EQ(calls, 100);
+}
+
 TEST_F(ProducerTest, CallbackThatRetriesAtAFullBuffer_DoesNotRecurse) {
   node_.append.Always(
       [](grpc::ServerContext* context, auto...) { return HangUntilCancelled(context); });

@@ -21,9 +21,9 @@ constexpr size_t kAppendBytes = 512;
 // A callback that retries every refusal would keep Close waiting permanently.
 constexpr int kRefusalsAtCloseMax = 100;
 
-// Positive while this thread runs the callback of an append that has not reached its lane. If the
-// producer is closing, it counts the refusals of that append and of those that it retries.
-thread_local int refusals_in_a_row = 0;
+// Set while this thread runs the callback of an append that has not reached its lane. If the
+// producer is closing, it counts the refusals of that append and of all that follow from it.
+thread_local std::shared_ptr<std::atomic<int>> refusals_in_a_row;
 
 // Message::SpaceUsedLong would take as long as the rest of an append.
 size_t MemoryOf(const AppendSpec& spec, size_t wire_bytes) {
@@ -140,15 +140,18 @@ void RefuseEarly(const std::shared_ptr<ProducerCore>& core, const PendingAppendP
       core->LaneOf(partition).NoteFailure(ticket);
     });
   }
-  const auto report = [core, append, error = std::move(error),
-                       refusals = closing ? refusals_in_a_row + 1 : 1] {
+  const auto refusals = closing && refusals_in_a_row != nullptr
+                            ? refusals_in_a_row
+                            : std::make_shared<std::atomic<int>>();
+  ++*refusals;
+  const auto report = [core, append, error = std::move(error), refusals] {
     append->share.reset();
-    const int outer = std::exchange(refusals_in_a_row, refusals);
+    const auto outer = std::exchange(refusals_in_a_row, refusals);
     std::exchange(append->done, nullptr)(Refused{error});
     refusals_in_a_row = outer;
     core->budget->End(append->ticket);
   };
-  const bool at_once = !closing && !loop.OnLoopThread() && refusals_in_a_row == 0;
+  const bool at_once = !closing && !loop.OnLoopThread() && refusals_in_a_row == nullptr;
   if (at_once || !loop.Post(report)) report();
 }
 
@@ -220,7 +223,8 @@ void Producer::Drop(const PartitionName& partition) {
 }
 
 void Producer::Append(AppendSpec spec, Done done) {
-  if (refusals_in_a_row >= kRefusalsAtCloseMax && core_->flushing) {
+  if (refusals_in_a_row != nullptr && *refusals_in_a_row >= kRefusalsAtCloseMax &&
+      core_->flushing) {
     LOG(ERROR) << "quorum: dropped an append to " << spec.partition.ToString()
                << ", because its callback has retried it " << kRefusalsAtCloseMax
                << " times on a closed producer; let the callback give up";
