@@ -141,7 +141,7 @@ bool KubeKeys::Install() {
 }
 
 void KubeKeys::Save() {
-  if (trust_ == saved_) return;
+  if (trust_.key_set.empty() || trust_ == saved_) return;
   if (const auto error = SaveKubeTrust(data_dir_, config_, trust_)) {
     LOG_FIRST_N(WARNING, 1) << "the next start needs the apiserver for JWTs: " << error->message;
     saved_ = KubeTrust();
