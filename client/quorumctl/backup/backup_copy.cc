@@ -262,7 +262,10 @@ class BackupRun {
         return topic.error();
       }
     }
-    manifest_.stale = manifest_.stale || !AreCountsConfirmed(manifest_, session_);
+    // A backup that lacks topics fails anyway, and its rerun confirms the counts of all topics.
+    if (!manifest_.stale && !manifest_.lacks_topics) {
+      manifest_.stale = !AreCountsConfirmed(manifest_, session_);
+    }
     return manifest_.topics.empty() ? omission_ : std::nullopt;
   }
 
