@@ -45,10 +45,12 @@ bool IsExpected(const ConditionalBind& conditional_bind, const std::optional<Nam
 }
 
 // A topic that replaces another one repeats its offsets, and an owner in the old topic may still
-// write. So the id depends on the topic too (docs/adr/0042-ids-of-grants-depend-on-the-topic.md).
-int64_t IdOfFirstGrant(TopicId topic, Offset offset) {
+// write. The partitions of a new topic get their first grants at one offset. So the id depends on
+// the topic and the partition too (docs/adr/0042-ids-of-grants-depend-on-the-topic.md).
+int64_t IdOfFirstGrant(PartitionId partition, Offset offset) {
   constexpr uint64_t kIds = kNamedProducerIds / 2;
-  const uint64_t place = Prng(topic.value()).Next() + static_cast<uint64_t>(offset.value());
+  const uint64_t hash = Prng(Prng(partition.topic.value()).Next() + partition.index).Next();
+  const uint64_t place = hash + static_cast<uint64_t>(offset.value());
   return kNamedProducerIds + static_cast<int64_t>(kIds + place % kIds);
 }
 
@@ -73,7 +75,7 @@ void Appends::OnCall(BindIfCall call, Steps& steps) {
   const Offset offset = hosted->replica.log().end();
   ProducerBinding binding = producers.NextBinding(call.name, offset, GenerationOf(epoch));
   if (binding.producer_id == kNamedProducerIds + offset.value()) {
-    binding.producer_id = IdOfFirstGrant(call.partition.topic, offset);
+    binding.producer_id = IdOfFirstGrant(call.partition, offset);
   }
   binding.instance = call.conditional_bind.instance;
   if (Planted(Plant::kGrantLeavesBeforeCommit)) {

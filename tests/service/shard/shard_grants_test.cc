@@ -76,6 +76,20 @@ TEST_F(ShardGrantsTest, TheOwnerAtTheSameOffsetOfAnotherTopicIsRefused) {
   ExpectCommitted(written, 3, /*duplicate=*/false);
 }
 
+TEST_F(ShardGrantsTest, GrantsAtTheSameOffsetOfTwoPartitionsHaveDifferentProducers) {
+  std::vector<NameHolder> holders;
+  for (const uint32_t index : {0u, 1u}) {
+    const PartitionId partition{Id(11).topic, index};
+    shard_.Lead(partition, VotersOf(3));
+    const auto bound =
+        Send(BindIfCall{partition, "lead", ConditionalBind{std::nullopt, 6}, kNever, nullptr});
+    CommitAll(shard_, partition);
+    holders.push_back(bound->value().report.holder.value());
+  }
+  ASSERT_EQ(holders[0].grant.value().token, holders[1].grant.value().token);
+  EXPECT_NE(holders[0].producer.id, holders[1].producer.id);
+}
+
 TEST_F(ShardGrantsTest, ABindThatNamesAnotherProducerWritesNothingAndLearnsTheHolder) {
   const auto early = BindIf(BoundProducer{kNamedProducerIds + 2, 0}, 8);
   Prove();
