@@ -96,6 +96,9 @@ std::vector<AccessStep> InSafeOrder(const std::vector<AccessStep>& steps, EntryC
       (step.growth > 0 ? adding : freeing).push_back(step);
     }
   }
+  // Grants come last, next to the revocations of administrators, whose room they may need.
+  std::stable_partition(adding.begin(), adding.end(),
+                        [](const AccessStep& step) { return step.kind != 0; });
   std::vector<AccessStep> ordered;
   while (!adding.empty() || !freeing.empty()) {
     const bool fits =

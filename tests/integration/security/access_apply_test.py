@@ -80,7 +80,8 @@ class AccessApplyTest(QuorumctlCase):
             own = [{"principal": f"cn:{name}", "role": "read", "topic": f"t{number}"}
                    for number in range(room - 7000)]
             deputy = {"principal": f"cn:deputy-{name}", "role": "admin"}
-            self.apply([*tenants(3500, "t", name), *own, deputy])
+            quotas = [{"principal": f"cn:{name}{number}", "callsMax": 9} for number in range(1500)]
+            self.apply([*tenants(3500, "t", name), *own, deputy], quotas=quotas)
 
     def test_a_full_cluster_takes_other_quotas(self) -> None:
         for name in ("a", "b"):
