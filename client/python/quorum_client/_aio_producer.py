@@ -14,7 +14,8 @@ from ._values import Committed, Data, Headers, KeyState, NewRecord
 class _Sender:
     """The ways to append that a producer and its scopes share."""
 
-    def __init__(self, core: ProducerCore, scope: ScopeCore) -> None:
+    def __init__(self, client: ClientCore, core: ProducerCore, scope: ScopeCore) -> None:
+        self._client = client
         self._core = core
         self._scope = scope
 
@@ -39,6 +40,7 @@ class _Sender:
             self._scope,
         ):
             await self._core.admit(waiting)
+        self._client.close_with_loop()
         return future
 
     async def append(
@@ -95,8 +97,7 @@ class Producer(_Sender):
     """Appends each record once, through failovers, and in the order of the calls."""
 
     def __init__(self, client: ClientCore, core: ProducerCore) -> None:
-        super().__init__(core, core.own_scope)
-        self._client = client
+        super().__init__(client, core, core.own_scope)
 
     async def init(self, topic: str, partition: int) -> None:
         """Fences the earlier producers of the name now."""
@@ -104,7 +105,7 @@ class Producer(_Sender):
 
     def scope(self) -> Scope:
         """Returns a view of this producer whose flush covers only the view's own sends."""
-        return Scope(self._core, ScopeCore())
+        return Scope(self._client, self._core, ScopeCore())
 
     async def flush(self, *, check: bool = True) -> None:
         """Waits for all earlier appends. Once a `send` has failed, every flush with `check` raises

@@ -118,7 +118,8 @@ class ClientCore:
 
     def close_with_loop(self) -> None:
         """Makes the end of the running event loop flush and close the client."""
-        if self._guard is None or self._guard.done():
+        # A guard that the program has cancelled flushes only the sends that it finds.
+        if self._guard is None or self._guard.done() or self._guard.cancelling():
             self._guard = Guard(self)
 
     def has_open_appends(self) -> bool:

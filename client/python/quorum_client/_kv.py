@@ -12,7 +12,6 @@ from ._kv_values import Condition, Entry, Put, encode_txn, entry_of
 from ._link import GET_KEY, LIST
 from ._nodes import Nodes
 from ._rows import check_bytes_max
-from ._tasks import spawn
 from ._turns import Lines
 from ._v1.key_pb2 import GetKeyRequest, ListRequest, TxnRequest, WatchRequest
 from ._values import Data, check_flag, to_bytes
@@ -61,7 +60,8 @@ class KVCore:
             for index, key in left:
                 entries[index] = await self.get(key, stale_ok)
 
-        workers = [spawn(work()) for _ in keys[:_GETS_MAX]]
+        # The end of the event loop must cancel the workers, because their caller waits for them.
+        workers = [asyncio.create_task(work()) for _ in keys[:_GETS_MAX]]
         try:
             await asyncio.gather(*workers)
         finally:

@@ -94,6 +94,8 @@ class Client:
         # Python does not call an exit handler that another one has registered.
         main = threading.main_thread()
         thread.exiting |= threading.current_thread() is main and not main.is_alive()
+        if not thread.exiting:
+            thread.unflushed.add(core)
 
     def create_topic(
         self,
@@ -397,12 +399,12 @@ class Client:
 
     def close(self, *, check: bool = True) -> None:
         """Flushes the producers and shards as `Producer.close` does, and then closes all."""
-        atexit.unregister(self._at_exit)
+        self._skip_exit()
         self._thread.run(self._core.close(check))
 
     def abort(self) -> None:
         """Closes the client without a wait, as `Producer.abort` does."""
-        atexit.unregister(self._at_exit)
+        self._skip_exit()
         self._thread.run(self._core.abort())
 
     def __enter__(self) -> Self:
@@ -411,16 +413,19 @@ class Client:
     def __exit__(
         self, kind: type[BaseException] | None, error: object, traceback: TracebackType | None
     ) -> None:
-        atexit.unregister(self._at_exit)
+        self._skip_exit()
         self._thread.run(self._core.end_block(kind))
+
+    def _skip_exit(self) -> None:
+        atexit.unregister(self._at_exit)
+        self._thread.unflushed.discard(self._core)
 
     def _at_exit(self) -> None:
         """A program that forgets to close its client must not lose its last sends. The client
         stays open, because the exit handlers that were registered before it run later."""
         if os.getpid() == self._thread.pid:
-            self._thread.exiting = True
             with keeping_exception(getattr(sys, "last_type", None)):
-                self._thread.run(self._core.flush(check=True, only_sends=True))
+                self._thread.flush_at_exit(self._core)
 
 
 def _poll[Result](

@@ -124,7 +124,7 @@ class Shard(ShardBase):
         if waiting := self._core.send(records, future):
             self._thread.run(self._core.producer.admit(waiting))
         if self._thread.exiting:
-            future.result()
+            self._thread.await_at_exit(future)
         return future
 
     def flush(self) -> None:

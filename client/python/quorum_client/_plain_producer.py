@@ -58,7 +58,7 @@ class _Sender:
         ):
             self._thread.run(self._core.admit(waiting))
         if self._thread.exiting:
-            future.result()
+            self._thread.await_at_exit(future)
         return future
 
     def append(

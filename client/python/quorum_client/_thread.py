@@ -4,13 +4,17 @@ All plain clients of a process share it, because the event loops of grpc.aio dis
 """
 
 import asyncio
+import collections
 import logging
 import os
+import sys
 import threading
 from collections.abc import AsyncIterator, Coroutine, Iterator
+from concurrent.futures import Future
 from typing import Any
 
 from ._fork import check_process
+from ._tasks import Client
 
 _LOG = logging.getLogger("quorum_client")
 
@@ -39,6 +43,9 @@ class LoopThread:
         self.pid = os.getpid()
         # True once no later flush is certain, because the program runs its exit handlers.
         self.exiting = False
+        # The clients whose exit handlers are still to end, and the sends that these must await.
+        self.unflushed: set[Client] = set()
+        self._callback_sends: collections.deque[Future[Any]] = collections.deque()
         self._thread = threading.Thread(target=self._serve, name="quorum", daemon=True)
         self._thread.start()
 
@@ -51,10 +58,42 @@ class LoopThread:
                 _LOG.exception("a callback cannot end the program from the client's thread")
 
     def check_may_send(self) -> None:
-        if self.exiting:
-            self.check_may_wait()
+        check_process(self.pid)
+        if self.exiting and not self.unflushed and threading.current_thread() is self._thread:
+            raise RuntimeError(
+                "a callback cannot send this late in the program's exit, because no flush would "
+                "follow; send from the exit handler itself"
+            )
+
+    def await_at_exit(self, send: Future[Any]) -> None:
+        """A callback must not wait, so it leaves its send to `flush_at_exit`."""
+        if threading.current_thread() is self._thread:
+            self._callback_sends.append(send)
         else:
-            check_process(self.pid)
+            send.result()
+
+    def flush_at_exit(self, client: Client) -> None:
+        self.exiting = True
+        try:
+            self.run(client.flush(check=True, only_sends=True))
+        finally:
+            if not isinstance(sys.exception(), KeyboardInterrupt):
+                self.run(self._await_callback_sends(client))
+
+    async def _await_callback_sends(self, client: Client) -> None:
+        """The wait needs a limit, because each callback may send again."""
+        seconds = client.timeout
+        try:
+            async with asyncio.timeout(seconds):
+                while self._callback_sends:
+                    await asyncio.wait([send := asyncio.wrap_future(self._callback_sends[0])])
+                    self._callback_sends.popleft()
+                    if not send.cancelled() and (error := send.exception()):
+                        _LOG.error("a send has failed: %s", error)
+        except TimeoutError:
+            _LOG.error("sends of callbacks may be lost, because the exit has waited %g s", seconds)
+        finally:
+            self.unflushed.discard(client)
 
     def check_may_wait(self) -> None:
         check_process(self.pid)

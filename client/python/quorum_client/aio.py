@@ -276,6 +276,7 @@ class Client(_Opens):
 
         options = LeadOptions(topic, name, member, address, table, table_bytes_max, append_timeout,
                               restart_on_error, leave_on_hang, on_error)
+        self._core.close_with_loop()
         error = await self._core.lead(self._core.member(options, work))
         if error is not None:
             raise error

@@ -6,11 +6,12 @@ import textwrap
 import unittest
 
 import case_report
+from scripted_lead_test import alive, grant, joined
 from scripted_node import Hold, ScriptedNode, refuse
 from support import WAIT
 
 HEAD = f"""
-import asyncio, atexit, functools, gc, sys, threading
+import asyncio, atexit, functools, gc, sys, threading, time
 
 @functools.cache
 def plain():
@@ -20,6 +21,23 @@ def plain():
 def send():
     for number in range(20):
         plain().send("t", str(number), partition=0)
+
+def chain(first, others, count):
+    def link(producer, number):
+        if number < count:
+            future = producer.send("t", str(number), partition=0)
+            future.add_done_callback(lambda _: link(others, number + 1))
+    def await_exit():
+        while not first._thread.exiting:
+            time.sleep(0.01)
+    first._thread.loop.call_soon_threadsafe(await_exit)
+    link(first, 0)
+
+async def cancel_all():
+    tasks = asyncio.all_tasks() - {{asyncio.current_task()}}
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
 
 async def connect():
     from quorum_client import aio
@@ -70,6 +88,28 @@ class ExitHandlerTest(WithProgram):
         self.node.appends.append(refuse("RESTORING"))
         self.assertIn("RESTORING", self.errors("atexit.register(send); plain()"))
 
+    def test_callbacks_send_during_the_flush(self) -> None:
+        self.assert_stores_all(self.start("chain(plain(), plain(), 20)"))
+
+    def test_callbacks_send_through_a_client_that_has_flushed(self) -> None:
+        self.assert_stores_all(self.start("chain(plain(), plain.__wrapped__(), 20)"))
+
+    def test_the_failed_send_of_a_callback_is_logged(self) -> None:
+        self.node.appends += [lambda _: None, refuse("RESTORING")]
+        self.assertIn("a send has failed: RESTORING", self.errors("chain(plain(), plain(), 2)"))
+
+    def test_endless_callbacks_do_not_hang_the_exit(self) -> None:
+        code = "plain()._client.timeout = 0.2; chain(plain(), plain(), 10**9)"
+        self.assertIn("sends of callbacks may be lost", self.errors(code))
+
+    def test_a_callback_cannot_send_after_the_last_flush(self) -> None:
+        self.assertIn("no flush would follow", self.errors("""
+            @atexit.register
+            def late():
+                plain()._thread.run(send_async(plain()))
+            plain()
+        """))
+
 
 class AsyncioTest(WithProgram):
     def test_main_returns_before_anything_has_left(self) -> None:
@@ -109,6 +149,71 @@ class AsyncioTest(WithProgram):
             asyncio.run(main())
         """))
 
+    def test_sends_after_the_program_has_cancelled_all_tasks(self) -> None:
+        self.assert_stores_all(self.start("""
+            async def main():
+                producer = (await connect()).producer()
+                await producer.init("t", 0)
+                await cancel_all()
+                await send_async(producer.scope())
+            asyncio.run(main())
+        """))
+
+    def test_a_task_sends_while_the_program_cancels_all_tasks(self) -> None:
+        self.assert_stores_all(self.start("""
+            async def background(producer):
+                try:
+                    await asyncio.Event().wait()
+                finally:
+                    for _ in range(3):
+                        await asyncio.sleep(0)
+                    await send_async(producer)
+
+            async def main():
+                task = asyncio.create_task(background((await connect()).producer()))
+                await asyncio.sleep(0)
+                await cancel_all()
+            asyncio.run(main())
+        """))
+
+    def test_a_shard_sends_after_the_program_has_cancelled_all_tasks(self) -> None:
+        process = self.start("""
+            from quorum_client import NewRecord
+
+            async def main():
+                global task
+                client, sent = await connect(), asyncio.Event()
+                await cancel_all()
+
+                async def work(shard):
+                    for number in range(20):
+                        await shard.send(NewRecord(str(number)))
+                    sent.set()
+                    await shard.wait()
+
+                task = asyncio.create_task(client.lead("t", work, table=False))
+                await sent.wait()
+            asyncio.new_event_loop().run_until_complete(main())
+        """)
+        talk = self.node.leads.get(timeout=WAIT)
+        joined(talk)
+        alive(talk)
+        grant(talk, 0, 1)
+        self.assert_stores_all(process)
+
+    def test_the_end_cancels_a_get_of_many_keys(self) -> None:
+        # The client repeats a Get that stays unanswered.
+        self.node.gets += [hold := Hold(), *(Hold() for _ in range(WAIT))]
+        process = self.start("""
+            async def main():
+                global task
+                task = asyncio.create_task((await connect()).kv("t").get_many(["k"]))
+                await asyncio.to_thread(sys.stdin.readline)
+            asyncio.run(main())
+        """)
+        self.assertTrue(hold.reached.wait(WAIT))
+        self.assertEqual((process.communicate(timeout=WAIT / 2)[1], process.returncode), ("", 0))
+
     def test_a_loop_that_is_only_stopped(self) -> None:
         code = "asyncio.new_event_loop().run_until_complete(send_async())"
         self.assert_stores_all(self.start(code))
@@ -135,10 +240,7 @@ class AsyncioTest(WithProgram):
             async def main():
                 await send_async()
                 await asyncio.sleep(0.1)
-                tasks = asyncio.all_tasks() - {asyncio.current_task()}
-                for task in tasks:
-                    task.cancel()
-                await asyncio.wait(tasks)
+                await cancel_all()
             asyncio.run(main())
         """))
 
