@@ -29,8 +29,8 @@ final class CallGatherer {
   // The tags, lengths and deadline around a request.
   private static final int FRAME_BYTES = 16;
   private static final String UNSERVED =
-      "the node or a proxy does not serve KeyService.Batch; upgrade the nodes first, and let proxies"
-          + " pass that method";
+      "the node or a proxy does not serve KeyService.Batch; upgrade the nodes first, and let"
+          + " proxies pass that method";
 
   private final Connection connection;
   private final EventLoop.Timer timer;
