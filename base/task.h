@@ -48,6 +48,7 @@ class CompletionAwaiter {
     Begin begin = std::move(begin_);
     begin([this, frame](const Results&... results) {
       // The task may destroy this callback.
+      // NOLINTNEXTLINE(performance-unnecessary-copy-initialization)
       const std::shared_ptr<void> running = frame;
       results_.emplace(results...);
       std::coroutine_handle<>::from_address(running.get()).resume();
