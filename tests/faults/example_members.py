@@ -21,7 +21,7 @@ def in_cpp(scene: Scene) -> None:
     group.check_counts()
 
 
-def with_plain_stubs(scene: Scene) -> None:
+def in_java_and_node(scene: Scene) -> None:
     """The members in Java and Node.js print only `own P TOKEN` and `end P TOKEN`, and put their id
     and token into each partition that they get."""
     page = pathlib.Path(ROOT, "client/examples/README.md").read_text()

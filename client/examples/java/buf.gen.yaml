@@ -2,7 +2,7 @@
 #
 # This needs protoc and grpc_java_plugin, which are in Debian's packages protobuf-compiler and
 # protobuf-compiler-grpc-java-plugin. If you build with Maven or Gradle, their plugins make the
-# stubs instead; see pom.xml.
+# stubs instead; see client/java/pom.xml.
 version: v2
 inputs:
   - directory: .

@@ -8,58 +8,19 @@
   <properties>
     <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-    <grpc.version>1.86.0</grpc.version>
-    <!-- For both protoc and protobuf-java, because the compiler must match the library. -->
-    <protobuf.version>4.37.1</protobuf.version>
-    <schemas>${project.basedir}/proto</schemas>
   </properties>
-
-  <profiles>
-    <!-- A copy of this folder has the schemas in `proto`. Without them, it is in Quorum's clone. -->
-    <profile>
-      <id>clone</id>
-      <activation>
-        <file>
-          <missing>${basedir}/proto</missing>
-        </file>
-      </activation>
-      <properties>
-        <schemas>${project.basedir}/../../../proto</schemas>
-      </properties>
-    </profile>
-  </profiles>
-
-  <dependencyManagement>
-    <dependencies>
-      <dependency>
-        <groupId>io.grpc</groupId>
-        <artifactId>grpc-bom</artifactId>
-        <version>${grpc.version}</version>
-        <type>pom</type>
-        <scope>import</scope>
-      </dependency>
-    </dependencies>
-  </dependencyManagement>
 
   <dependencies>
     <dependency>
+      <groupId>io.quorum</groupId>
+      <artifactId>quorum-client</artifactId>
+      <version>0.11.0</version>
+    </dependency>
+    <!-- With gRPC's own version 3, the JVM prints a warning. -->
+    <dependency>
       <groupId>com.google.protobuf</groupId>
       <artifactId>protobuf-java</artifactId>
-      <version>${protobuf.version}</version>
-    </dependency>
-    <dependency>
-      <groupId>io.grpc</groupId>
-      <artifactId>grpc-netty-shaded</artifactId>
-      <scope>runtime</scope>
-    </dependency>
-    <!-- Depends on Google's library with the classes of google.rpc. -->
-    <dependency>
-      <groupId>io.grpc</groupId>
-      <artifactId>grpc-protobuf</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>io.grpc</groupId>
-      <artifactId>grpc-stub</artifactId>
+      <version>4.37.1</version>
     </dependency>
   </dependencies>
 
@@ -85,34 +46,6 @@
                 </requireMavenVersion>
               </rules>
             </configuration>
-          </execution>
-        </executions>
-      </plugin>
-      <plugin>
-        <groupId>io.github.ascopes</groupId>
-        <artifactId>protobuf-maven-plugin</artifactId>
-        <version>5.1.14</version>
-        <configuration>
-          <protoc>${protobuf.version}</protoc>
-          <sourceDirectories>
-            <sourceDirectory>${schemas}</sourceDirectory>
-          </sourceDirectories>
-          <includes>
-            <include>quorum/v1/*.proto</include>
-          </includes>
-          <plugins>
-            <plugin kind="binary-maven">
-              <groupId>io.grpc</groupId>
-              <artifactId>protoc-gen-grpc-java</artifactId>
-              <version>${grpc.version}</version>
-            </plugin>
-          </plugins>
-        </configuration>
-        <executions>
-          <execution>
-            <goals>
-              <goal>generate</goal>
-            </goals>
           </execution>
         </executions>
       </plugin>

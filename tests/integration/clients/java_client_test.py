@@ -99,6 +99,22 @@ class Case(unittest.TestCase):
 
         wait_until(what, holds, pause=0.1)
 
+    def trim_all(self, topic):
+        from quorum.v1 import admin_pb2, admin_pb2_grpc
+
+        end = self.offsets(topic).latest_offset
+        with self.cluster.channel(1) as channel:
+            admin_pb2_grpc.AdminServiceStub(channel).TrimTopic(admin_pb2.TrimTopicRequest(topics=[
+                {"topic": topic, "partitions": [{"partition": 0, "before_offset": end}]},
+            ]), timeout=WAIT_SECONDS)
+
+    def offsets(self, topic):
+        from quorum.v1 import log_pb2, log_pb2_grpc
+
+        with self.cluster.channel(1) as channel:
+            return log_pb2_grpc.LogServiceStub(channel).ListOffsets(log_pb2.ListOffsetsRequest(
+                topics=[{"topic": topic}]), timeout=WAIT_SECONDS).topics[0].partitions[0]
+
 
 class BuildTest(Case):
     def test_version_is_that_of_the_other_libraries(self):
@@ -106,6 +122,8 @@ class BuildTest(Case):
         named = f"<artifactId>quorum-client</artifactId>\n  <version>{version}</version>"
         self.assertIn(named, (ROOT / "client/java/pom.xml").read_text())
         self.assertIn(named, PAGE)
+        example = (ROOT / "client/examples/java/pom.xml").read_text()
+        self.assertIn(named.replace("\n", "\n    "), example)
 
 
 class PageTest(Case):
@@ -183,6 +201,34 @@ class PageTest(Case):
             f"git clone --quiet file://{self.folder}/origin {self.folder}/clone")
         run(command("install"), clone=str(self.folder / "clone"), **self.environment)
         self.run_programs(1)
+
+
+class ControllerExampleTest(Case):
+    """polyglot_test.py runs this example with faults."""
+
+    def test_starts_from_a_snapshot_but_not_from_a_trimmed_log(self):
+        java = self.compile("client/examples/java/src/main/java/examples/*.java")[:-1]
+        cluster = self.start_cluster()
+
+        def control(topic, shards):
+            controller = self.start(*java, "examples.Controller", cluster.addresses[1], topic,
+                                    shards)
+            controller.wait()
+            return controller
+
+        cluster.ctl("topic create kept --config=cleanup.policy=compact")
+        cluster.ctl("put kept:0 shard-0 node-0")
+        # A restore puts all records into the snapshot.
+        cluster.ctl(f"backup kept --to={self.folder}/backup")
+        cluster.ctl(f"restore kept --from={self.folder}/backup --replace")
+        self.assertEqual(control("kept", 3).lines, ["in charge, knows 1 decisions", "decided 2"])
+
+        cluster.ctl("topic create trimmed --config=cleanup.policy=delete")
+        cluster.ctl("append trimmed:0 --key=shard-0 node-0")
+        self.trim_all("trimmed")
+        failed = control("trimmed", 3)
+        self.assertEqual((failed.process.returncode, failed.lines), (1, []))
+        self.assertIn("the log no longer has offset 0", failed.errors())
 
 
 class ConsumerExampleTest(Case):
@@ -284,22 +330,6 @@ class ConsumerTest(Case):
         """Returns the new id."""
         restored = self.ctl(f"restore {topic} --from={self.folder}/backup --replace -o json")
         return json.loads(restored)["topicId"]
-
-    def trim_all(self, topic):
-        from quorum.v1 import admin_pb2, admin_pb2_grpc
-
-        end = self.offsets(topic).latest_offset
-        with self.cluster.channel(1) as channel:
-            admin_pb2_grpc.AdminServiceStub(channel).TrimTopic(admin_pb2.TrimTopicRequest(topics=[
-                {"topic": topic, "partitions": [{"partition": 0, "before_offset": end}]},
-            ]), timeout=WAIT_SECONDS)
-
-    def offsets(self, topic):
-        from quorum.v1 import log_pb2, log_pb2_grpc
-
-        with self.cluster.channel(1) as channel:
-            return log_pb2_grpc.LogServiceStub(channel).ListOffsets(log_pb2.ListOffsetsRequest(
-                topics=[{"topic": topic}]), timeout=WAIT_SECONDS).topics[0].partitions[0]
 
     def test_advice_for_names_with_a_dash(self):
         self.open()

@@ -167,20 +167,20 @@ class ControllerTest(unittest.TestCase):
         self.assertLess(len(batches), len(lines) // 10)
 
     def test_records_that_are_gone_are_an_error(self):
-        # tests/client tests the C++ client.
-        for language in ("Go", "Java", "Node.js", "Python"):
+        # The libraries for C++ and Java have tests of their own.
+        for language in ("Go", "Node.js", "Python"):
             with self.subTest(language):
                 BUILDS[language].result()
                 scripted_log.check_reset(self, commands(language)[1])
 
     def test_a_loss_is_reported_only_for_a_delivered_record(self):
-        for language in ("Go", "Java", "Node.js", "Python"):
+        for language in ("Go", "Node.js", "Python"):
             with self.subTest(language):
                 BUILDS[language].result()
                 scripted_log.check_lost(self, commands(language)[1])
 
     def test_a_message_that_is_too_large_is_an_error(self):
-        for language in ("Go", "Java", "Node.js", "Python"):
+        for language in ("Go", "Node.js", "Python"):
             with self.subTest(language):
                 BUILDS[language].result()
                 scripted_log.check_exhausted(self, commands(language)[1])
@@ -199,10 +199,10 @@ class FaultTest(unittest.TestCase):
         cls.suite = cls.enterClassContext(suite.Suite(pathlib.Path(QUORUMD).parents[2]))
         cls.outcomes = cls.suite.begin(cls.RUNS)
 
-    def test_members_with_plain_stubs(self):
+    def test_members_in_java_and_node(self):
         BUILDS["Java"].result()
         BUILDS["Node.js"].result()
-        self.suite.play(example_members.with_plain_stubs, [])
+        self.suite.play(example_members.in_java_and_node, [])
 
     def test_member_of_the_cpp_examples(self):
         BUILDS["C++"].result()
@@ -337,10 +337,6 @@ class PythonStubKeysTest(stub_key_cases.Cases):
 
     def setUp(self):
         BUILDS[self.language].result()
-
-
-class JavaStubKeysTest(PythonStubKeysTest):
-    language = "Java"
 
 
 class NodeStubKeysTest(PythonStubKeysTest):

@@ -1,5 +1,5 @@
-"""Cases for the helper files of client/examples in Java, Node.js and Python. polyglot_test.py
-builds the programs."""
+"""Cases for the helper files of client/examples in Node.js and Python. polyglot_test.py builds
+the programs."""
 
 import collections
 import contextlib
@@ -19,7 +19,7 @@ import scripted_log
 from generated_stubs import ROOT
 from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
 
-FOLDERS = {"Java": "java", "Node.js": "node", "Python": "python"}
+FOLDERS = {"Node.js": "node", "Python": "python"}
 UNSTAMPED = pathlib.Path(__file__).resolve().parent / "unstamped"
 # Keepalive needs 15 s. If gRPC ignores its timeout, it needs 70 s.
 KEEPALIVE_SECONDS_MAX = 50
@@ -213,7 +213,7 @@ class Cases(unittest.TestCase):
         steps, words = self.built(language)
         source = f"client/examples/{FOLDERS[language]}"
         copy = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "a/b/c/mine")
-        products = shutil.ignore_patterns("target", "node_modules", "venv")
+        products = shutil.ignore_patterns("node_modules", "venv")
         shutil.copytree(f"{ROOT}/{source}", copy, ignore=products)
         shutil.copytree(f"{ROOT}/proto", copy / "proto")
         # Installing the same packages again would only take time.
@@ -236,13 +236,7 @@ class Cases(unittest.TestCase):
     def start_unstamped(self, language, node):
         """Starts a program of the folder `unstamped`, and waits until it has reached the node."""
         controller = self.built(language)[1]
-        if language == "Java":
-            classes = self.enterContext(tempfile.TemporaryDirectory())
-            path = f"{controller[-1]}:{classes}"
-            self.shell(f"javac -Xlint:all,-path -Werror -cp {path} -d {classes} "
-                       f"'{UNSTAMPED}/Unstamped.java'", ROOT)
-            words = ["java", "-cp", path, "examples.Unstamped"]
-        elif language == "Node.js":
+        if language == "Node.js":
             words = ["node", UNSTAMPED / "unstamped.mjs"]
         else:
             words = ["env", "PYTHONPATH=gen/python:client/examples/python", controller[-2], "-B",

@@ -1,10 +1,9 @@
-"""Cases for KeyService with the examples in Java, Node.js and Python, on scripted nodes.
+"""Cases for KeyService with the examples in Node.js and Python, on scripted nodes.
 polyglot_test.py builds the programs."""
 
 import collections
 import shlex
 import subprocess
-import tempfile
 import threading
 import time
 import unittest
@@ -15,7 +14,7 @@ from controller_scenario import Program
 from generated_stubs import ROOT
 from key_example_cases import COMMANDS
 from local_cluster import WAIT_SECONDS, wait_until
-from stub_helper_cases import UNSTAMPED, hang
+from stub_helper_cases import hang
 from tcp_proxy import Proxy
 
 # The program of `Cases.retry`, after the flags that run it from the command line.
@@ -88,14 +87,8 @@ class Cases(unittest.TestCase):
         return ["env", f"--chdir={ROOT}", *shlex.split(COMMANDS[self.language])]
 
     def caller(self):
-        if self.language != "Java":
-            flags, code = CALLERS[self.language]
-            return [*self.words()[:-1], *flags, code]
-        classes = self.enterContext(tempfile.TemporaryDirectory())
-        path = f"{ROOT}/{self.words()[-2]}:{classes}"
-        subprocess.run(["javac", "-cp", path, "-d", classes, UNSTAMPED / "KeyCalls.java"],
-                       check=True)
-        return ["java", "-cp", path, "examples.KeyCalls"]
+        flags, code = CALLERS[self.language]
+        return [*self.words()[:-1], *flags, code]
 
     def retry(self, address, *steps):
         """Passes each method to `retry`. Those with + between them run at the same time."""

@@ -112,7 +112,9 @@ class ControllerScenario:
         first.process.send_signal(signal.SIGCONT)
         code = first.end()
         case.assertNotEqual(code, 0, first.output())
-        case.assertIn("the producer has a newer epoch", first.output(), f"exit code {code}")
+        # Java's controller owns a shard, and may notice the loss before the log refuses a write.
+        fenced = "the producer has a newer epoch|PRODUCER_FENCED: this member no longer owns"
+        case.assertRegex(first.output(), fenced, f"exit code {code}")
 
         third = self._start()
         case.assertGreaterEqual(third.known(), SHARDS * 8 // 10 - 2)

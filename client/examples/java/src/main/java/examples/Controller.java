@@ -1,101 +1,71 @@
 package examples;
 
-import com.google.protobuf.ByteString;
-import io.quorum.v1.AppendRequest;
-import io.quorum.v1.InitProducerRequest;
-import io.quorum.v1.InitProducerResponse;
-import io.quorum.v1.LogServiceGrpc;
-import io.quorum.v1.LogServiceGrpc.LogServiceBlockingStub;
-import io.quorum.v1.ProducerStamp;
-import io.quorum.v1.Record;
-import java.util.HashMap;
-import java.util.Map;
+import io.quorum.client.Member;
+import io.quorum.client.QuorumClient;
+import io.quorum.client.QuorumException;
+import io.quorum.client.Shard;
+import io.quorum.client.Start;
+import io.quorum.client.Tail;
+import io.quorum.client.TailEvent;
+import io.quorum.client.TailOptions;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
 
 /** A controller that decides on which node each shard lives, and stores each decision once. */
 public final class Controller {
   private static final int PARTITION = 0;
 
-  private final LogServiceBlockingStub log;
-  private final String topic;
-  private final InitProducerResponse me;
-  private long sequence = 0;
+  private Controller() {}
 
-  /** From here on, the log refuses every append of a predecessor, even if it was sent before. */
-  private Controller(LogServiceBlockingStub log, String topic) throws InterruptedException {
-    this.log = log;
-    this.topic = topic;
-    var request =
-        InitProducerRequest.newBuilder()
-            .setName("controller")
-            .setTopic(topic)
-            .setPartition(PARTITION);
-    me = QuorumLog.retry(log::initProducer, request.build());
-  }
-
-  /** Returns the offset of the decision. Fails when a successor is in charge. */
-  private long decide(String key, String value) throws InterruptedException {
-    var record =
-        Record.newBuilder()
-            .setKey(ByteString.copyFromUtf8(key))
-            .setValue(ByteString.copyFromUtf8(value));
-    // With the stamp, the log has the record only once, even if the append is repeated.
-    var stamp =
-        ProducerStamp.newBuilder()
-            .setProducerId(me.getProducerId())
-            .setProducerEpoch(me.getProducerEpoch())
-            .setBaseSequence(sequence);
-    var request =
-        AppendRequest.newBuilder()
-            .setTopic(topic)
-            .setPartition(PARTITION)
-            .setTopicId(me.getTopicId())
-            .addRecords(record)
-            .setProducer(stamp);
-    long offset = QuorumLog.retry(log::append, request.build()).getBaseOffset();
-    sequence++;
-    return offset;
-  }
-
-  /**
-   * Returns all decisions of predecessors. They are in the log before the first record of this
-   * controller.
-   */
-  private Map<String, String> takeOver() throws InterruptedException {
-    long start = decide("controller", "java");
-    Map<String, String> state = new HashMap<>();
-    QuorumLog.follow(
-        log,
-        topic,
-        PARTITION,
-        0,
-        state::clear,
-        (offset, record) -> {
-          String key = record.getKey().toStringUtf8();
-          if (record.hasValue()) {
-            state.put(key, record.getValue().toStringUtf8());
-          } else {
-            state.remove(key);
-          }
-          return offset < start;
-        });
-    return state;
-  }
-
-  public static void main(String[] arguments) throws Exception {
-    if (arguments.length != 3) {
+  public static void main(String[] args) throws InterruptedException {
+    if (args.length != 3 || !args[2].matches("\\d{1,9}")) {
       System.err.println("usage: controller HOST:PORT,... TOPIC SHARDS");
       System.exit(2);
     }
-    var channel = QuorumLog.connect(arguments[0]);
-    var controller = new Controller(LogServiceGrpc.newBlockingStub(channel), arguments[1]);
-    Map<String, String> state = controller.takeOver();
-    System.out.println("in charge, knows " + (state.size() - 1) + " decisions");
-    for (int shard = 0; shard < Integer.parseInt(arguments[2]); shard++) {
-      if (!state.containsKey("shard-" + shard)) {
-        controller.decide("shard-" + shard, "node-" + shard % 3);
+    try (var client = Clients.connect(args[0])) {
+      var member = new CompletableFuture<Member>();
+      member.complete(
+          client.lead(
+              args[1],
+              owned -> {
+                if (owned.partition() == PARTITION) {
+                  control(client, args[1], owned, Integer.parseInt(args[2]));
+                  member.join().close();
+                }
+              }));
+      member.join().await();
+    }
+  }
+
+  /** The log refuses all writes of predecessors by now, and the table has their decisions. */
+  private static void control(QuorumClient client, String topic, Shard owned, int shards)
+      throws InterruptedException {
+    try {
+      owned.put("controller", "java");
+      checkNotTrimmed(client, topic);
+      int known = owned.table().size() - 1;
+      System.out.println("in charge, knows " + known + " decisions");
+      for (int shard = 0; shard < shards; shard++) {
+        if (owned.table().get("shard-" + shard).isEmpty()) {
+          owned.put("shard-" + shard, "node-" + shard % 3);
+        }
+      }
+      System.out.println("decided " + (owned.table().size() - 1 - known));
+    } catch (QuorumException e) {
+      // After its own exception, the library would compete for the partition again.
+      throw new IllegalStateException("no longer in charge: " + e.getMessage(), e);
+    }
+  }
+
+  /** The table of a trimmed log lacks decisions. A snapshot of a compacted one has them all. */
+  private static void checkNotTrimmed(QuorumClient client, String topic)
+      throws InterruptedException {
+    var options = TailOptions.builder().resets(true).build();
+    try (Tail tail = client.tail(topic, PARTITION, Start.from(0), options)) {
+      if (tail.poll(Duration.ofDays(1)).getFirst() instanceof TailEvent.Reset reset
+          && !reset.snapshot()) {
+        throw new IllegalStateException("the log no longer has offset 0, so decisions are lost");
       }
     }
-    System.out.println("decided " + (controller.sequence - 1));
-    channel.shutdownNow();
   }
 }
