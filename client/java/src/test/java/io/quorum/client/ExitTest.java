@@ -11,7 +11,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -92,6 +91,8 @@ class ExitTest {
   }
 
   static final class Program {
+    private static final List<NewRecord> RECORDS = List.of(NewRecord.of("k", "v".repeat(1000)));
+
     public static void main(String[] words) throws IOException {
       Duration timeout = words[1].equals("outage") ? Duration.ofSeconds(3) : KeysFixture.WAIT;
       var builder = QuorumClient.builder(words[0]).timeout(timeout);
@@ -100,12 +101,12 @@ class ExitTest {
         case "hooks" -> {
           afterOwnHook(() -> send(producer, 1, 20));
           afterOwnHook(() -> send(open(builder), 2, 20));
-          var _ = send(producer, 0, 1000);
+          send(producer, 0, 1000);
         }
         case "callback" -> {
           Runtime.getRuntime().addShutdownHook(new Thread(Program::announceExit));
-          var _ = send(producer, 1, 1);
-          var _ = send(producer, 0, 1).thenRun(() -> System.exit(3));
+          send(producer, 1, 1);
+          var _ = producer.partition(0).send(RECORDS).thenRun(() -> System.exit(3));
           System.out.println("sent");
           var _ = System.in.read();
         }
@@ -113,7 +114,7 @@ class ExitTest {
           afterOwnHook(() -> send(producer, 0, 1000));
           System.out.println("connected");
           var _ = System.in.read();
-          var _ = send(producer, 0, 1);
+          send(producer, 0, 1);
         }
       }
     }
@@ -148,12 +149,10 @@ class ExitTest {
       Runtime.getRuntime().addShutdownHook(new Thread(late));
     }
 
-    private static CompletableFuture<Committed> send(Producer producer, int partition, int count) {
-      var records = List.of(NewRecord.of("k", "v".repeat(1000)));
-      for (int i = 1; i < count; i++) {
-        var _ = producer.partition(partition).send(records);
+    private static void send(Producer producer, int partition, int count) {
+      for (int i = 0; i < count; i++) {
+        var _ = producer.partition(partition).send(RECORDS);
       }
-      return producer.partition(partition).send(records);
     }
   }
 }
