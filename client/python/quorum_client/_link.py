@@ -20,6 +20,7 @@ from ._credentials import Credentials
 from ._errors import Failure
 from ._names import Seed
 from ._patience import Patience
+from ._tasks import sparing_tasks
 from ._v1 import admin_pb2, commit_pb2, history_pb2, key_pb2, lead_pb2, log_pb2, turn_pb2
 from ._version import __version__
 
@@ -318,14 +319,16 @@ class Link:
     ) -> grpc.aio.UnaryStreamCall[Message, Answer]:
         self._check_usable()
         call = self._channel.unary_stream(method.path, _serialize, method.answer.FromString)
-        return call(request, timeout=seconds, metadata=self._credentials.headers())
+        with sparing_tasks():
+            return call(request, timeout=seconds, metadata=self._credentials.headers())
 
     def exchange_stream[Answer: Message](
         self, method: Method[Answer]
     ) -> grpc.aio.StreamStreamCall[Message, Answer]:
         self._check_usable()
         call = self._channel.stream_stream(method.path, _serialize, method.answer.FromString)
-        return call(metadata=self._credentials.headers())
+        with sparing_tasks():
+            return call(metadata=self._credentials.headers())
 
     @property
     def _channel(self) -> grpc.aio.Channel:

@@ -8,9 +8,10 @@ usual way, and then cancels the tasks that are left.
 
 import asyncio
 import atexit
+import contextlib
 import logging
 import os
-from collections.abc import Awaitable, Coroutine
+from collections.abc import Awaitable, Coroutine, Iterator
 from typing import Any, Protocol
 
 from ._scope import keeping_exception
@@ -33,6 +34,30 @@ class _Spared[Result](asyncio.Task[Result]):
 def spawn[Result](work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
     """Like `asyncio.create_task`. The task must end when its client closes."""
     return _Spared(work)
+
+
+@contextlib.contextmanager
+def sparing_tasks() -> Iterator[None]:
+    """Spares the tasks that the block creates, and those that they create in their first step.
+
+    gRPC awaits the status of a stream in such a task. Without it, the stream would never end."""
+    loop, factories = asyncio.get_running_loop(), []
+
+    def begin() -> None:
+        factories.append(loop.get_task_factory())
+        loop.set_task_factory(lambda _, work, **options: _Spared(work, **options))
+
+    def end() -> None:
+        loop.set_task_factory(factories.pop())
+
+    # The loop runs callbacks in order, so the first steps run between the two that are queued here.
+    begin()
+    loop.call_soon(begin)
+    try:
+        yield
+    finally:
+        end()
+        loop.call_soon(end)
 
 
 class Client(Protocol):

@@ -6,7 +6,7 @@ import textwrap
 import unittest
 
 import case_report
-from scripted_lead_test import alive, grant, joined
+from scripted_lead_test import alive, grant, held, joined, pairs
 from scripted_node import Hold, ScriptedNode, refuse
 from support import WAIT
 
@@ -200,6 +200,58 @@ class AsyncioTest(WithProgram):
         alive(talk)
         grant(talk, 0, 1)
         self.assert_stores_all(process)
+
+    def test_a_member_flushes_and_releases_and_sees_its_stream_end(self) -> None:
+        for factory in ("None", "asyncio.eager_task_factory"):
+            self.setUp()
+            process = self.start(f"""
+                from quorum_client import NewRecord, aio
+
+                async def main():
+                    global task
+                    loop, sent = asyncio.get_running_loop(), asyncio.Event()
+                    loop.set_task_factory({factory})
+                    client = await aio.connect(sys.argv[1], timeout={10 * WAIT})
+
+                    async def work(shard):
+                        for number in range(20):
+                            await shard.send(NewRecord(str(number)))
+                        sent.set()
+                        await shard.wait()
+
+                    task = asyncio.create_task(client.lead("t", work, table=False))
+                    await sent.wait()
+                    assert loop.get_task_factory() is {factory}
+                asyncio.run(main())
+            """)
+            talk = self.node.leads.get(timeout=WAIT)
+            joined(talk)
+            alive(talk)
+            grant(talk, 0, 1)
+            self.assertTrue(talk.hear().HasField("join") and talk.hear().HasField("leave"))
+            talk.say(revoke=held((0, 1)))
+            self.assertEqual(pairs(talk.hear().release.partitions), [(0, 1)])
+            talk.end()
+            self.assert_stores_all(process)
+
+    def test_an_open_append_stream_reports_its_status_after_the_end(self) -> None:
+        self.node.appends += [lambda _: None, lambda _: None, refuse("RESTORING")]
+        process = self.start("""
+            async def background(producer):
+                try:
+                    await asyncio.Event().wait()
+                finally:
+                    await producer.send("t", "late", partition=0)
+
+            async def main():
+                global task
+                producer = (await connect()).producer()
+                task = asyncio.create_task(background(producer))
+                for value in ("alone", "on the stream"):
+                    await (await producer.send("t", value, partition=0))
+            asyncio.run(main())
+        """)
+        self.assertIn("a send has failed: RESTORING", process.communicate(timeout=WAIT)[1])
 
     def test_the_end_cancels_a_get_of_many_keys(self) -> None:
         # The client repeats a Get that stays unanswered.
