@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "quorum/v1/commit.pb.h"
@@ -212,8 +213,9 @@ TEST_F(BatchTest, ManyClientsThatDoNotReadStarveNeitherSingleCallsNorSmallOperat
   ASSERT_EQ(cluster_.Fill("t", 0, 20, 100'000), "OK");
   ASSERT_EQ(cluster_.Call(1, PutOf("t", "k/small", "v")).reason(), "OK");
   const int leader = cluster_.LeaderOf(id_);
+  std::vector<std::shared_ptr<Results>> stalled;
   for (int i = 0; i < 200; ++i) {
-    Send(leader, Gets(20).SerializeAsString(), /*stalled=*/true);
+    stalled.push_back(Send(leader, Gets(20).SerializeAsString(), /*stalled=*/true));
     cluster_.RunFor(std::chrono::milliseconds(20));
   }
   EXPECT_LT(HeldAt(leader), size_t{132} << 20);
@@ -224,6 +226,7 @@ TEST_F(BatchTest, ManyClientsThatDoNotReadStarveNeitherSingleCallsNorSmallOperat
   const auto results = Await(leader, batch.SerializeAsString());
   EXPECT_EQ(results->ReasonAt(0), "OK");
   EXPECT_EQ(results->ReasonAt(1), "OK");
+  for (const auto& client : stalled) client->stream->Cancel();
 }
 
 TEST_F(BatchTest, OpenBatchesLeaveMemoryForSingleCalls) {
