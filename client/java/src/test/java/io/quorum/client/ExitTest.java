@@ -1,7 +1,6 @@
 package io.quorum.client;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
-import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -27,23 +26,18 @@ class ExitTest {
   }
 
   @Test
-  void sendsOfMainAndOfLateHooksAreStored() throws Exception {
-    try (var node = new ScriptedNode()) {
-      Process program = start(node, "hooks");
-      long[] stored = new long[3];
-      while (program.isAlive()) {
-        ScriptedNode.Batch batch = node.poll(100);
-        if (batch != null) {
-          for (var part : batch.exchange().request().getTopics(0).getPartitionsList()) {
-            long end = part.getProducer().getBaseSequence() + part.getRecordsCount();
-            stored[part.getPartition()] = Math.max(stored[part.getPartition()], end);
-          }
-          batch.commit(0);
-        }
-      }
-      assertFalse(errorsOf(program, 0).contains("quorum:"));
-      assertArrayEquals(new long[] {1000, 20, 20}, stored);
-    }
+  void sendsOfMainAreStored() throws Exception {
+    assertEquals(1000, recordsStoredBy("main"));
+  }
+
+  @Test
+  void sendsOfLateHookAreStored() throws Exception {
+    assertEquals(20, recordsStoredBy("hook"));
+  }
+
+  @Test
+  void sendsOfHookThatConnectsAreStored() throws Exception {
+    assertEquals(20, recordsStoredBy("connects"));
   }
 
   @Test
@@ -73,6 +67,23 @@ class ExitTest {
     assertTrue(errorsOf(program, 0).contains(COMPLAINT));
   }
 
+  private long recordsStoredBy(String mode) throws Exception {
+    try (var node = new ScriptedNode()) {
+      Process program = start(node, mode);
+      long stored = 0;
+      while (program.isAlive()) {
+        ScriptedNode.Batch batch = node.poll(100);
+        if (batch != null) {
+          long end = batch.sent().getProducer().getBaseSequence() + batch.sent().getRecordsCount();
+          stored = Math.max(stored, end);
+          batch.commit(0);
+        }
+      }
+      assertFalse(errorsOf(program, 0).contains("quorum:"));
+      return stored;
+    }
+  }
+
   private Process start(ScriptedNode node, String mode) throws IOException {
     String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
     var command = new ArrayList<>(List.of(java, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"));
@@ -98,11 +109,9 @@ class ExitTest {
       var builder = QuorumClient.builder(words[0]).timeout(timeout);
       Producer producer = open(builder);
       switch (words[1]) {
-        case "hooks" -> {
-          afterOwnHook(() -> send(producer, 1, 20));
-          afterOwnHook(() -> send(open(builder), 2, 20));
-          send(producer, 0, 1000);
-        }
+        case "main" -> send(producer, 0, 1000);
+        case "hook" -> afterOwnHook(() -> send(producer, 0, 20));
+        case "connects" -> afterOwnHook(() -> send(open(builder), 0, 20));
         case "callback" -> {
           Runtime.getRuntime().addShutdownHook(new Thread(Program::announceExit));
           send(producer, 1, 1);
