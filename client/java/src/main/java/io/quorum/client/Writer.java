@@ -39,7 +39,7 @@ public interface Writer {
    *
    * <p>The JVM's exit waits for open sends, for at most the client's timeout, and prints a failure
    * on standard error. Once the exit has begun, as in a shutdown hook, this method waits for the
-   * outcome, unless the client is closing. So pass many records in one call there.
+   * outcome. So pass many records in one call there.
    *
    * <p>One thread per client completes these futures and runs their callbacks. A callback may
    * append, but must not wait for the future of another {@code send}.

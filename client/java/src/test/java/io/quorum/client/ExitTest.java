@@ -10,11 +10,13 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Programs that end without closing their client. */
+/** Programs that end while their client is open or closing. */
 class ExitTest {
   private static final String COMPLAINT = "not all sends are stored; the first was to t: ";
 
@@ -42,8 +44,34 @@ class ExitTest {
 
   @Test
   void exitFromCallbackWaitsForLaterSendAndPrintsItsRefusal() throws Exception {
+    assertTrue(exitFromCallback("callback").contains(COMPLAINT + "ACCESS_DENIED"));
+  }
+
+  @Test
+  void exitFromCallbackLetsHooksCloseAndLearnOfTheRefusal() throws Exception {
+    String errors = exitFromCallback("callback-close");
+    for (String closed : List.of("client", "producer", "scope")) {
+      assertTrue(errors.contains(closed + " threw ACCESS_DENIED"), errors);
+    }
+  }
+
+  @Test
+  void sendOfHookWaitsWhileAnotherThreadCloses() throws Exception {
     try (var node = new ScriptedNode()) {
-      Process program = start(node, "callback");
+      Process program = start(node, "closing");
+      while (program.isAlive()) {
+        ScriptedNode.Batch batch = node.poll(100);
+        if (batch != null) {
+          batch.refuse("ACCESS_DENIED");
+        }
+      }
+      assertTrue(errorsOf(program, 0).contains(COMPLAINT + "ACCESS_DENIED"));
+    }
+  }
+
+  private String exitFromCallback(String mode) throws Exception {
+    try (var node = new ScriptedNode()) {
+      Process program = start(node, mode);
       var batches = List.of(node.next(), node.next());
       int first = batches.get(0).sent().getPartition();
       var output = program.inputReader(UTF_8);
@@ -51,7 +79,7 @@ class ExitTest {
       batches.get(first).commit(0);
       assertEquals("exiting", output.readLine());
       batches.get(1 - first).refuse("ACCESS_DENIED");
-      assertTrue(errorsOf(program, 3).contains(COMPLAINT + "ACCESS_DENIED"));
+      return errorsOf(program, 3);
     }
   }
 
@@ -104,7 +132,7 @@ class ExitTest {
   static final class Program {
     private static final List<NewRecord> RECORDS = List.of(NewRecord.of("k", "v".repeat(1000)));
 
-    public static void main(String[] words) throws IOException {
+    public static void main(String[] words) throws IOException, InterruptedException {
       Duration timeout = words[1].equals("outage") ? Duration.ofSeconds(3) : KeysFixture.WAIT;
       var builder = QuorumClient.builder(words[0]).timeout(timeout);
       Producer producer = open(builder);
@@ -112,13 +140,22 @@ class ExitTest {
         case "main" -> send(producer, 0, 1000);
         case "hook" -> afterOwnHook(() -> send(producer, 0, 20));
         case "connects" -> afterOwnHook(() -> send(open(builder), 0, 20));
-        case "callback" -> {
-          Runtime.getRuntime().addShutdownHook(new Thread(Program::announceExit));
-          send(producer, 1, 1);
-          var _ = producer.partition(0).send(RECORDS).thenRun(() -> System.exit(3));
-          System.out.println("sent");
-          var _ = System.in.read();
+        case "callback" -> exitInCallback(producer);
+        case "callback-close" -> {
+          QuorumClient client = builder.connect();
+          Producer shared = client.producer("t");
+          Producer scope = shared.scope();
+          // A scope that reports its failure first would take it from the others.
+          Runtime.getRuntime()
+              .addShutdownHook(
+                  new Thread(() -> {
+                    close("client", client::close);
+                    close("producer", shared::close);
+                    close("scope", scope::close);
+                  }));
+          exitInCallback(scope);
         }
+        case "closing" -> exitDuringClose(builder.connect());
         default -> {
           afterOwnHook(() -> send(producer, 0, 1000));
           System.out.println("connected");
@@ -126,6 +163,43 @@ class ExitTest {
           send(producer, 0, 1);
         }
       }
+    }
+
+    private static void exitInCallback(Producer producer) throws IOException {
+      Runtime.getRuntime().addShutdownHook(new Thread(Program::announceExit));
+      send(producer, 1, 1);
+      var _ = producer.partition(0).send(RECORDS).thenRun(() -> System.exit(3));
+      System.out.println("sent");
+      var _ = System.in.read();
+    }
+
+    private static void close(String name, Runnable close) {
+      try {
+        close.run();
+      } catch (RefusedException e) {
+        System.err.println(name + " threw " + e.reason());
+      }
+    }
+
+    /** The close waits for a function that never returns, and is no shutdown hook. */
+    private static void exitDuringClose(QuorumClient client) throws InterruptedException {
+      Producer producer = client.producer("t");
+      var running = new CountDownLatch(1);
+      var _ =
+          client.lead(
+              "t",
+              LeadOptions.builder().noTable(true).build(),
+              shard -> {
+                running.countDown();
+                new Semaphore(0).acquireUninterruptibly();
+              });
+      running.await();
+      Thread closer = Thread.ofPlatform().start(client::close);
+      while (closer.getState() != Thread.State.WAITING) {
+        Thread.sleep(10);
+      }
+      afterOwnHook(() -> send(producer, 0, 1));
+      System.exit(0);
     }
 
     /** On a busy machine, a new JVM may need longer than a short timeout. */

@@ -14,6 +14,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -27,6 +28,7 @@ final class AppendBuffer {
   // released append. It also looks by itself, because a slow callback may stop the releases.
   private static final int WAKE_FRACTION = 8;
   private static final long ROOM_POLL_MS = 10;
+  private static final long EXIT_POLL_MS = 200;
 
   /** A write without an outcome. The buffer's lock guards its links. */
   static class Entry {
@@ -78,7 +80,7 @@ final class AppendBuffer {
       try {
         long last = admitted;
         while (!open.isEmpty() && open.getFirst().number <= last) {
-          advanced.await();
+          awaitRelease(advanced);
         }
       } catch (InterruptedException e) {
         onInterrupt(open.stream().anyMatch(entry -> entry instanceof Append one && !one.awaited));
@@ -91,6 +93,7 @@ final class AppendBuffer {
 
   final String topic;
   private final long capacity;
+  private final BooleanSupplier callbackExits;
   private final ReentrantLock lock = new ReentrantLock();
   private final Condition room = lock.newCondition();
   private final Condition flushed = lock.newCondition();
@@ -111,7 +114,8 @@ final class AppendBuffer {
   private boolean logIsDue;
   private @Nullable Failure closed;
 
-  AppendBuffer(String topic, long capacity) {
+  AppendBuffer(String topic, long capacity, BooleanSupplier callbackExits) {
+    this.callbackExits = callbackExits;
     this.topic = topic;
     this.capacity = capacity;
     ring.number = Long.MAX_VALUE;
@@ -191,18 +195,22 @@ final class AppendBuffer {
   void report(SendFuture future, @Nullable Scope scope, TopicPartition place, Failure cause) {
     lock.lock();
     try {
-      if (scope == null) {
-        failure = graver(failure, cause);
-      } else {
-        scope.failure = graver(scope.failure, cause);
-        failedScopes.add(scope);
-      }
+      keep(scope, cause);
       if (future.getNumberOfDependents() == 0) {
         unheard.add(new FailedSend(future, scope, place, cause, Time.now()));
         planLog();
       }
     } finally {
       lock.unlock();
+    }
+  }
+
+  private void keep(@Nullable Scope scope, @Nullable Failure cause) {
+    if (scope == null) {
+      failure = graver(failure, cause);
+    } else if (cause != null) {
+      scope.failure = graver(scope.failure, cause);
+      failedScopes.add(scope);
     }
   }
 
@@ -352,10 +360,26 @@ final class AppendBuffer {
       long last = admitted;
       while (ring.newer.number <= last) {
         flushAt = Math.min(flushAt, last);
-        flushed.await();
+        awaitRelease(flushed);
       }
     } catch (InterruptedException e) {
       onInterrupt(open().stream().anyMatch(append -> !append.awaited));
+    }
+  }
+
+  /**
+   * Waits a while for the signal. A callback in {@code System.exit} waits for the shutdown hooks,
+   * which may flush. Its thread releases no more sends, so this method then does.
+   */
+  @SuppressWarnings("WaitNotInLoop") // Its callers loop.
+  private void awaitRelease(Condition signal) throws InterruptedException {
+    if (!signal.await(EXIT_POLL_MS, MILLISECONDS) && callbackExits.getAsBoolean()) {
+      for (Append append : open()) {
+        if (!append.awaited && append.outcome.isDecided()) {
+          keep(append.scope, append.outcome.failure());
+          release(append);
+        }
+      }
     }
   }
 

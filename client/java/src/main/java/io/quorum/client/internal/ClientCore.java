@@ -222,7 +222,6 @@ public final class ClientCore implements QuorumClient {
   public void close() {
     var errors = new ArrayList<QuorumException>();
     try {
-      exit.beginClose();
       shards.beginClose();
       // A handover waits only for the sends of a function that still runs.
       drain(shards.unattended(), errors);

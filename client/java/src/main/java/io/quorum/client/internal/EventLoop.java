@@ -4,6 +4,7 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static java.util.concurrent.TimeUnit.SECONDS;
 
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
@@ -115,6 +116,14 @@ final class EventLoop implements Executor {
 
   boolean inCallback() {
     return Thread.currentThread().equals(callbackThread);
+  }
+
+  /** Returns whether a callback has called {@code System.exit}, which never returns. */
+  boolean callbackExits() {
+    Thread thread = callbackThread;
+    return thread != null
+        && Arrays.stream(thread.getStackTrace())
+            .anyMatch(frame -> frame.getClassName().equals("java.lang.Shutdown"));
   }
 
   void checkNotInCallback() {

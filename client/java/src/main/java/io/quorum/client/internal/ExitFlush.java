@@ -31,7 +31,6 @@ final class ExitFlush {
   private final AtomicLong patienceMs;
   private final AtomicBoolean reported = new AtomicBoolean();
   private volatile boolean exiting;
-  private volatile boolean closing;
 
   ExitFlush(long timeoutMs, Supplier<List<AppendBuffer>> buffers) {
     this.timeoutMs = timeoutMs;
@@ -47,11 +46,6 @@ final class ExitFlush {
     }
   }
 
-  /** The close flushes all later sends, so the last batches of handlers need not slow down. */
-  void beginClose() {
-    closing = true;
-  }
-
   void unregister() {
     try {
       var _ = Runtime.getRuntime().removeShutdownHook(hook);
@@ -62,7 +56,7 @@ final class ExitFlush {
 
   /** Must follow the admission, so that either the hook finds the send, or this sees the exit. */
   void afterSend(AppendBuffer buffer, Append append) {
-    if (exiting && !closing) {
+    if (exiting) {
       long began = Time.now();
       if (!await(new Send(buffer, append), patienceMs.get())) {
         patienceMs.addAndGet(began - Time.now());
@@ -71,7 +65,7 @@ final class ExitFlush {
   }
 
   void afterRefusal(AppendBuffer buffer, Failure refusal) {
-    if (exiting && !closing) {
+    if (exiting) {
       report(buffer, refusal);
     }
   }

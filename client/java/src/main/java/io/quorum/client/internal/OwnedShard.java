@@ -76,7 +76,7 @@ final class OwnedShard implements Shard, Sequencer.Owner {
       BooleanSupplier leaseHolds,
       Listener listener) {
     this.place = place;
-    buffer = new AppendBuffer(place.topic(), BUFFER_BYTES);
+    buffer = new AppendBuffer(place.topic(), BUFFER_BYTES, client.loop::callbackExits);
     this.grant = grant;
     this.leaseHolds = leaseHolds;
     this.listener = listener;

@@ -37,7 +37,7 @@ final class TopicProducer implements Producer, Resource {
   TopicProducer(ClientCore client, TopicDescription topic, ProducerOptions options) {
     this.client = client;
     this.topic = topic.toBuilder().clearPartitions().build();
-    buffer = new AppendBuffer(topic.getName(), options.bufferBytes());
+    buffer = new AppendBuffer(topic.getName(), options.bufferBytes(), client.loop::callbackExits);
     stopAtFailure = options.stopAtFailure();
   }
 

@@ -11,7 +11,7 @@ import org.junit.jupiter.api.Test;
 
 /** No waiter depends on further releases, which a slow callback would hold up. */
 class AppendBufferTest {
-  private final AppendBuffer buffer = new AppendBuffer("t", 1_000_000);
+  private final AppendBuffer buffer = new AppendBuffer("t", 1_000_000, () -> false);
 
   @Test
   void senderGetsRoomOfSingleRelease() throws Exception {
