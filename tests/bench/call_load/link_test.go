@@ -37,7 +37,7 @@ func serve(t *testing.T, put keyServer) func(value []byte, timeout time.Duration
 	pb.RegisterKeyServiceServer(server, put)
 	go server.Serve(listener)
 	l := &load{}
-	l.links = []*link{dial(listener.Addr().String(), &l.mutex)}
+	l.links = []carrier{dial(listener.Addr().String(), &l.mutex)}
 	go l.expire()
 	return func(value []byte, timeout time.Duration) <-chan string {
 		outcome := make(chan string, 1)
