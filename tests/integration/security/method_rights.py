@@ -31,7 +31,7 @@ CALLS: list[tuple[str, dict[str, Any], set[str]]] = [
     ("DescribeCaller", {}, {*HOLDERS, "nobody", "anonymous"}),
     *((name, {}, {*HOLDERS}) for name in ("Check", "Watch", "DescribeCluster", "ListTopics")),
     # batch_rights_test.py has the rights of its operations.
-    ("Key.Batch", {"operations": [{"get": KEY}]}, {*HOLDERS}),
+    ("Key.Batch", {"operations": [{"get": {"topic": "any", "key": "k"}}]}, {*HOLDERS}),
     ("Metadata", {"all_topics": True}, {*HOLDERS}),
     ("Metadata", {"topics": [{"name": "orders"}]}, DESCRIBERS),
     ("DescribeTopic", {"name": "orders"}, DESCRIBERS),
