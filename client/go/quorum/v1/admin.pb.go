@@ -767,6 +767,7 @@ func (x *TopicDescription) GetBackupDigest() []byte {
 type CreateTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name: 1 to 249 characters of [a-zA-Z0-9._-], not "." or "..", not beginning with "__".
+	// Unlike in Append, the field is not called `topic`.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The number of partitions. Range [1, 10000]. Absent: 1.
 	Partitions *uint32 `protobuf:"varint,2,opt,name=partitions,proto3,oneof" json:"partitions,omitempty"`
@@ -993,7 +994,7 @@ func (x *CreateTopicResponse) GetTopic() *TopicDescription {
 // Deletes a topic.
 type DeleteTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The name.
+	// The topic's name. Unlike in Append, the field is not called `topic`.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Delete the topic only if it has this id; otherwise the call fails with
 	// UNKNOWN_TOPIC_OR_PARTITION. So a retry cannot delete a newer topic of the same name. Absent:
@@ -1136,7 +1137,7 @@ func (x *DeleteTopicResponse) GetTopicId() uint64 {
 // the request does not name stay. Repeating a request changes nothing.
 type AlterTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The name.
+	// The topic's name. Unlike in Append, the field is not called `topic`.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Change the topic only if it has this id; otherwise the call fails with
 	// UNKNOWN_TOPIC_OR_PARTITION. Absent: any id.
@@ -1577,7 +1578,7 @@ func (x *ListTopicsResponse) GetNextPageToken() string {
 // Describes a topic.
 type DescribeTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The name.
+	// The topic's name. Unlike in Append, the field is not called `topic`.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The id of the cluster that the caller means. A node of another cluster refuses the call with
 	// INCONSISTENT_CLUSTER_ID. Empty: not checked.
@@ -3774,7 +3775,7 @@ func (x *AccessGrant) GetTopic() string {
 // bytes in base64url. The client makes it, and the cluster only learns its digest.
 type StaticToken struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The name.
+	// The topic's name. Unlike in Append, the field is not called `topic`.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The SHA-256 of the secret's whole text: 32 bytes. Empty in answers.
 	Sha256 []byte `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`

@@ -1481,6 +1481,292 @@ func (x *BatchResponse) GetResults() []*BatchResponse_Result {
 	return nil
 }
 
+// One step of a lock's holder or waiter.
+type LockRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The topic's name.
+	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The lock's key. Required, not empty, and at most 4 KiB.
+	//
+	// Types that are valid to be assigned to KeyKind:
+	//
+	//	*LockRequest_Key
+	//	*LockRequest_BinaryKey
+	KeyKind isLockRequest_KeyKind `protobuf_oneof:"key_kind"`
+	// Random text of at least 16 bytes, such as a UUID, which is new for each attempt to lock. By it
+	// the node finds a lock whose answer was lost. Two callers with one nonce would both hold the
+	// lock. Empty: the node draws one, and a lost first answer can block the lock for one TTL.
+	Nonce string `protobuf:"bytes,4,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	// A label that ends the key's value, so that others can see who has the lock; at most 255 bytes.
+	// Characters outside of [A-Za-z0-9._-] become "_". Several callers may share it.
+	Holder string `protobuf:"bytes,5,opt,name=holder,proto3" json:"holder,omitempty"`
+	// The time by which the lock outlives a dead holder, from 1 s to 24 h. Absent: 15 s.
+	Ttl *durationpb.Duration `protobuf:"bytes,6,opt,name=ttl,proto3" json:"ttl,omitempty"`
+	// The longest time to wait for other holders, in all calls together. After it the call fails with
+	// CONDITION_FAILED. With 0s, and in its last half second, the caller takes a free lock out of
+	// turn. Absent: no limit.
+	Wait *durationpb.Duration `protobuf:"bytes,7,opt,name=wait,proto3" json:"wait,omitempty"`
+	// That of the last answer. Empty in the first call.
+	Ticket string `protobuf:"bytes,8,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// True: delete the key if this caller has it. Without a ticket, the `nonce` tells that.
+	Release bool `protobuf:"varint,9,opt,name=release,proto3" json:"release,omitempty"`
+	// Index of the partition. Required only if the topic has several and no `key.partitioner`.
+	Partition *uint32 `protobuf:"varint,10,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	// The id that the topic must have, from an earlier response. With another id the result is
+	// TOPIC_REPLACED. Absent: not checked.
+	TopicId *uint64 `protobuf:"varint,11,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	// The longest time that this call may take, as in AppendRequest.
+	Timeout *durationpb.Duration `protobuf:"bytes,12,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// True: a node that cannot answer the call itself returns NOT_LEADER with a hint, instead of
+	// forwarding the call.
+	NoForward bool `protobuf:"varint,13,opt,name=no_forward,json=noForward,proto3" json:"no_forward,omitempty"`
+	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
+	ClusterId string `protobuf:"bytes,15,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// The time since the caller began to wait. The longest wait gets the lock first. Absent: the time
+	// in the `ticket`, which leaves out failed calls and the time between calls.
+	Waited        *durationpb.Duration `protobuf:"bytes,16,opt,name=waited,proto3" json:"waited,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockRequest) Reset() {
+	*x = LockRequest{}
+	mi := &file_quorum_v1_key_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockRequest) ProtoMessage() {}
+
+func (x *LockRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_key_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockRequest.ProtoReflect.Descriptor instead.
+func (*LockRequest) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *LockRequest) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *LockRequest) GetKeyKind() isLockRequest_KeyKind {
+	if x != nil {
+		return x.KeyKind
+	}
+	return nil
+}
+
+func (x *LockRequest) GetKey() string {
+	if x != nil {
+		if x, ok := x.KeyKind.(*LockRequest_Key); ok {
+			return x.Key
+		}
+	}
+	return ""
+}
+
+func (x *LockRequest) GetBinaryKey() []byte {
+	if x != nil {
+		if x, ok := x.KeyKind.(*LockRequest_BinaryKey); ok {
+			return x.BinaryKey
+		}
+	}
+	return nil
+}
+
+func (x *LockRequest) GetNonce() string {
+	if x != nil {
+		return x.Nonce
+	}
+	return ""
+}
+
+func (x *LockRequest) GetHolder() string {
+	if x != nil {
+		return x.Holder
+	}
+	return ""
+}
+
+func (x *LockRequest) GetTtl() *durationpb.Duration {
+	if x != nil {
+		return x.Ttl
+	}
+	return nil
+}
+
+func (x *LockRequest) GetWait() *durationpb.Duration {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
+}
+
+func (x *LockRequest) GetTicket() string {
+	if x != nil {
+		return x.Ticket
+	}
+	return ""
+}
+
+func (x *LockRequest) GetRelease() bool {
+	if x != nil {
+		return x.Release
+	}
+	return false
+}
+
+func (x *LockRequest) GetPartition() uint32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
+	}
+	return 0
+}
+
+func (x *LockRequest) GetTopicId() uint64 {
+	if x != nil && x.TopicId != nil {
+		return *x.TopicId
+	}
+	return 0
+}
+
+func (x *LockRequest) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *LockRequest) GetNoForward() bool {
+	if x != nil {
+		return x.NoForward
+	}
+	return false
+}
+
+func (x *LockRequest) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *LockRequest) GetWaited() *durationpb.Duration {
+	if x != nil {
+		return x.Waited
+	}
+	return nil
+}
+
+type isLockRequest_KeyKind interface {
+	isLockRequest_KeyKind()
+}
+
+type LockRequest_Key struct {
+	// As UTF-8.
+	Key string `protobuf:"bytes,2,opt,name=key,proto3,oneof"`
+}
+
+type LockRequest_BinaryKey struct {
+	// As bytes.
+	BinaryKey []byte `protobuf:"bytes,3,opt,name=binary_key,json=binaryKey,proto3,oneof"`
+}
+
+func (*LockRequest_Key) isLockRequest_KeyKind() {}
+
+func (*LockRequest_BinaryKey) isLockRequest_KeyKind() {}
+
+// The state of a lock for one caller. Without `held` and `lost`, it waits or has released the lock.
+type LockResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For the next call. It is opaque, and never empty.
+	Ticket string `protobuf:"bytes,1,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// Present while the caller has the lock.
+	Held *LockResponse_Held `protobuf:"bytes,2,opt,name=held,proto3" json:"held,omitempty"`
+	// True: the caller has had the lock, but its key has expired or was changed, or the topic is
+	// gone. Further calls with the ticket get the same answer. So does a release that is repeated.
+	Lost bool `protobuf:"varint,3,opt,name=lost,proto3" json:"lost,omitempty"`
+	// The id of the topic. Absent with `lost`, and perhaps while the caller waits.
+	TopicId       *uint64 `protobuf:"varint,4,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockResponse) Reset() {
+	*x = LockResponse{}
+	mi := &file_quorum_v1_key_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockResponse) ProtoMessage() {}
+
+func (x *LockResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_key_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockResponse.ProtoReflect.Descriptor instead.
+func (*LockResponse) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *LockResponse) GetTicket() string {
+	if x != nil {
+		return x.Ticket
+	}
+	return ""
+}
+
+func (x *LockResponse) GetHeld() *LockResponse_Held {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+func (x *LockResponse) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
+}
+
+func (x *LockResponse) GetTopicId() uint64 {
+	if x != nil && x.TopicId != nil {
+		return *x.TopicId
+	}
+	return 0
+}
+
 // Asks for one page of entries.
 type ListRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1530,7 +1816,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_quorum_v1_key_proto_msgTypes[11]
+	mi := &file_quorum_v1_key_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1828,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[11]
+	mi := &file_quorum_v1_key_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1841,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_key_proto_rawDescGZIP(), []int{11}
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListRequest) GetTopic() string {
@@ -1713,7 +1999,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_quorum_v1_key_proto_msgTypes[12]
+	mi := &file_quorum_v1_key_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1725,7 +2011,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[12]
+	mi := &file_quorum_v1_key_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1738,7 +2024,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_key_proto_rawDescGZIP(), []int{12}
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListResponse) GetEntries() []*KeyEntry {
@@ -1818,7 +2104,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_quorum_v1_key_proto_msgTypes[13]
+	mi := &file_quorum_v1_key_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1830,7 +2116,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[13]
+	mi := &file_quorum_v1_key_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1843,7 +2129,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_key_proto_rawDescGZIP(), []int{13}
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WatchRequest) GetTopic() string {
@@ -1991,7 +2277,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_quorum_v1_key_proto_msgTypes[14]
+	mi := &file_quorum_v1_key_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2003,7 +2289,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[14]
+	mi := &file_quorum_v1_key_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2016,7 +2302,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_key_proto_rawDescGZIP(), []int{14}
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WatchResponse) GetReset_() bool {
@@ -2080,7 +2366,7 @@ type TxnRequest_Condition struct {
 
 func (x *TxnRequest_Condition) Reset() {
 	*x = TxnRequest_Condition{}
-	mi := &file_quorum_v1_key_proto_msgTypes[15]
+	mi := &file_quorum_v1_key_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2092,7 +2378,7 @@ func (x *TxnRequest_Condition) String() string {
 func (*TxnRequest_Condition) ProtoMessage() {}
 
 func (x *TxnRequest_Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[15]
+	mi := &file_quorum_v1_key_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2258,7 +2544,7 @@ type TxnRequest_Owner struct {
 
 func (x *TxnRequest_Owner) Reset() {
 	*x = TxnRequest_Owner{}
-	mi := &file_quorum_v1_key_proto_msgTypes[16]
+	mi := &file_quorum_v1_key_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2270,7 +2556,7 @@ func (x *TxnRequest_Owner) String() string {
 func (*TxnRequest_Owner) ProtoMessage() {}
 
 func (x *TxnRequest_Owner) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[16]
+	mi := &file_quorum_v1_key_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2325,7 +2611,7 @@ type TxnRequest_Put struct {
 
 func (x *TxnRequest_Put) Reset() {
 	*x = TxnRequest_Put{}
-	mi := &file_quorum_v1_key_proto_msgTypes[17]
+	mi := &file_quorum_v1_key_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2337,7 +2623,7 @@ func (x *TxnRequest_Put) String() string {
 func (*TxnRequest_Put) ProtoMessage() {}
 
 func (x *TxnRequest_Put) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[17]
+	mi := &file_quorum_v1_key_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2462,7 +2748,7 @@ type TxnRequest_Delete struct {
 
 func (x *TxnRequest_Delete) Reset() {
 	*x = TxnRequest_Delete{}
-	mi := &file_quorum_v1_key_proto_msgTypes[18]
+	mi := &file_quorum_v1_key_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2474,7 +2760,7 @@ func (x *TxnRequest_Delete) String() string {
 func (*TxnRequest_Delete) ProtoMessage() {}
 
 func (x *TxnRequest_Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[18]
+	mi := &file_quorum_v1_key_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2555,7 +2841,7 @@ type BatchRequest_Operation struct {
 
 func (x *BatchRequest_Operation) Reset() {
 	*x = BatchRequest_Operation{}
-	mi := &file_quorum_v1_key_proto_msgTypes[19]
+	mi := &file_quorum_v1_key_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2567,7 +2853,7 @@ func (x *BatchRequest_Operation) String() string {
 func (*BatchRequest_Operation) ProtoMessage() {}
 
 func (x *BatchRequest_Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[19]
+	mi := &file_quorum_v1_key_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2701,7 +2987,7 @@ type BatchRequest_Commit struct {
 
 func (x *BatchRequest_Commit) Reset() {
 	*x = BatchRequest_Commit{}
-	mi := &file_quorum_v1_key_proto_msgTypes[20]
+	mi := &file_quorum_v1_key_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2713,7 +2999,7 @@ func (x *BatchRequest_Commit) String() string {
 func (*BatchRequest_Commit) ProtoMessage() {}
 
 func (x *BatchRequest_Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[20]
+	mi := &file_quorum_v1_key_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2779,7 +3065,7 @@ type BatchRequest_Stamp struct {
 
 func (x *BatchRequest_Stamp) Reset() {
 	*x = BatchRequest_Stamp{}
-	mi := &file_quorum_v1_key_proto_msgTypes[21]
+	mi := &file_quorum_v1_key_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2791,7 +3077,7 @@ func (x *BatchRequest_Stamp) String() string {
 func (*BatchRequest_Stamp) ProtoMessage() {}
 
 func (x *BatchRequest_Stamp) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[21]
+	mi := &file_quorum_v1_key_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2850,7 +3136,7 @@ type BatchResponse_Result struct {
 
 func (x *BatchResponse_Result) Reset() {
 	*x = BatchResponse_Result{}
-	mi := &file_quorum_v1_key_proto_msgTypes[22]
+	mi := &file_quorum_v1_key_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2862,7 +3148,7 @@ func (x *BatchResponse_Result) String() string {
 func (*BatchResponse_Result) ProtoMessage() {}
 
 func (x *BatchResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[22]
+	mi := &file_quorum_v1_key_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3005,7 +3291,7 @@ type BatchResponse_Commit struct {
 
 func (x *BatchResponse_Commit) Reset() {
 	*x = BatchResponse_Commit{}
-	mi := &file_quorum_v1_key_proto_msgTypes[23]
+	mi := &file_quorum_v1_key_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3017,7 +3303,7 @@ func (x *BatchResponse_Commit) String() string {
 func (*BatchResponse_Commit) ProtoMessage() {}
 
 func (x *BatchResponse_Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[23]
+	mi := &file_quorum_v1_key_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3062,7 +3348,7 @@ type BatchResponse_Status struct {
 
 func (x *BatchResponse_Status) Reset() {
 	*x = BatchResponse_Status{}
-	mi := &file_quorum_v1_key_proto_msgTypes[24]
+	mi := &file_quorum_v1_key_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3074,7 +3360,7 @@ func (x *BatchResponse_Status) String() string {
 func (*BatchResponse_Status) ProtoMessage() {}
 
 func (x *BatchResponse_Status) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_key_proto_msgTypes[24]
+	mi := &file_quorum_v1_key_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3109,6 +3395,90 @@ func (x *BatchResponse_Status) GetDetails() []*anypb.Any {
 		return x.Details
 	}
 	return nil
+}
+
+// A hold of a lock.
+type LockResponse_Held struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The caller may act for so long after *sending* this call.
+	ValidFor *durationpb.Duration `protobuf:"bytes,1,opt,name=valid_for,json=validFor,proto3" json:"valid_for,omitempty"`
+	// The key's value. A Txn in the same partition with this `if_value` commits only during the
+	// hold.
+	Value string `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	// The first part of the fencing token. The pair (`leader_epoch`, `offset`) rises with each
+	// holder, and stays the same during a hold.
+	LeaderEpoch *int64 `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
+	// The second part of the fencing token.
+	Offset *int64 `protobuf:"varint,4,opt,name=offset,proto3,oneof" json:"offset,omitempty"`
+	// Index of the key's partition.
+	Partition     *uint32 `protobuf:"varint,5,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockResponse_Held) Reset() {
+	*x = LockResponse_Held{}
+	mi := &file_quorum_v1_key_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockResponse_Held) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockResponse_Held) ProtoMessage() {}
+
+func (x *LockResponse_Held) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_key_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockResponse_Held.ProtoReflect.Descriptor instead.
+func (*LockResponse_Held) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_key_proto_rawDescGZIP(), []int{12, 0}
+}
+
+func (x *LockResponse_Held) GetValidFor() *durationpb.Duration {
+	if x != nil {
+		return x.ValidFor
+	}
+	return nil
+}
+
+func (x *LockResponse_Held) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *LockResponse_Held) GetLeaderEpoch() int64 {
+	if x != nil && x.LeaderEpoch != nil {
+		return *x.LeaderEpoch
+	}
+	return 0
+}
+
+func (x *LockResponse_Held) GetOffset() int64 {
+	if x != nil && x.Offset != nil {
+		return *x.Offset
+	}
+	return 0
+}
+
+func (x *LockResponse_Held) GetPartition() uint32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
+	}
+	return 0
 }
 
 var File_quorum_v1_key_proto protoreflect.FileDescriptor
@@ -3342,7 +3712,48 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\x06Status\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12.\n" +
-	"\adetails\x18\x03 \x03(\v2\x14.google.protobuf.AnyR\adetails\"\xbc\x04\n" +
+	"\adetails\x18\x03 \x03(\v2\x14.google.protobuf.AnyR\adetails\"\xa4\x04\n" +
+	"\vLockRequest\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
+	"\x03key\x18\x02 \x01(\tH\x00R\x03key\x12\x1f\n" +
+	"\n" +
+	"binary_key\x18\x03 \x01(\fH\x00R\tbinaryKey\x12\x14\n" +
+	"\x05nonce\x18\x04 \x01(\tR\x05nonce\x12\x16\n" +
+	"\x06holder\x18\x05 \x01(\tR\x06holder\x12+\n" +
+	"\x03ttl\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12-\n" +
+	"\x04wait\x18\a \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12\x16\n" +
+	"\x06ticket\x18\b \x01(\tR\x06ticket\x12\x18\n" +
+	"\arelease\x18\t \x01(\bR\arelease\x12!\n" +
+	"\tpartition\x18\n" +
+	" \x01(\rH\x01R\tpartition\x88\x01\x01\x12\x1e\n" +
+	"\btopic_id\x18\v \x01(\x04H\x02R\atopicId\x88\x01\x01\x123\n" +
+	"\atimeout\x18\f \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x1d\n" +
+	"\n" +
+	"no_forward\x18\r \x01(\bR\tnoForward\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x0f \x01(\tR\tclusterId\x121\n" +
+	"\x06waited\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x06waitedB\n" +
+	"\n" +
+	"\bkey_kindB\f\n" +
+	"\n" +
+	"_partitionB\v\n" +
+	"\t_topic_id\"\x82\x03\n" +
+	"\fLockResponse\x12\x16\n" +
+	"\x06ticket\x18\x01 \x01(\tR\x06ticket\x120\n" +
+	"\x04held\x18\x02 \x01(\v2\x1c.quorum.v1.LockResponse.HeldR\x04held\x12\x12\n" +
+	"\x04lost\x18\x03 \x01(\bR\x04lost\x12\x1e\n" +
+	"\btopic_id\x18\x04 \x01(\x04H\x00R\atopicId\x88\x01\x01\x1a\xe6\x01\n" +
+	"\x04Held\x126\n" +
+	"\tvalid_for\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\bvalidFor\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\x12&\n" +
+	"\fleader_epoch\x18\x03 \x01(\x03H\x00R\vleaderEpoch\x88\x01\x01\x12\x1b\n" +
+	"\x06offset\x18\x04 \x01(\x03H\x01R\x06offset\x88\x01\x01\x12!\n" +
+	"\tpartition\x18\x05 \x01(\rH\x02R\tpartition\x88\x01\x01B\x0f\n" +
+	"\r_leader_epochB\t\n" +
+	"\a_offsetB\f\n" +
+	"\n" +
+	"_partitionB\v\n" +
+	"\t_topic_id\"\xbc\x04\n" +
 	"\vListRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x18\n" +
 	"\x06prefix\x18\x02 \x01(\tH\x00R\x06prefix\x12%\n" +
@@ -3411,7 +3822,7 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\x10TURN_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
 	"TURN_YIELD\x10\x01\x12\r\n" +
-	"\tTURN_TAKE\x10\x022\xa8\x03\n" +
+	"\tTURN_TAKE\x10\x022\xe1\x03\n" +
 	"\n" +
 	"KeyService\x12:\n" +
 	"\x03Get\x12\x18.quorum.v1.GetKeyRequest\x1a\x19.quorum.v1.GetKeyResponse\x124\n" +
@@ -3419,6 +3830,7 @@ const file_quorum_v1_key_proto_rawDesc = "" +
 	"\x06Delete\x12\x18.quorum.v1.DeleteRequest\x1a\x19.quorum.v1.DeleteResponse\x124\n" +
 	"\x03Txn\x12\x15.quorum.v1.TxnRequest\x1a\x16.quorum.v1.TxnResponse\x12<\n" +
 	"\x05Batch\x12\x17.quorum.v1.BatchRequest\x1a\x18.quorum.v1.BatchResponse0\x01\x127\n" +
+	"\x04Lock\x12\x16.quorum.v1.LockRequest\x1a\x17.quorum.v1.LockResponse\x127\n" +
 	"\x04List\x12\x16.quorum.v1.ListRequest\x1a\x17.quorum.v1.ListResponse\x12<\n" +
 	"\x05Watch\x12\x17.quorum.v1.WatchRequest\x1a\x18.quorum.v1.WatchResponse0\x01Bz\n" +
 	"\fio.quorum.v1B\bKeyProtoP\x01Z9github.com/quorum-log/quorum/client/go/quorum/v1;quorumv1\xaa\x02\tQuorum.V1\xca\x02\tQuorum\\V1\xea\x02\n" +
@@ -3437,7 +3849,7 @@ func file_quorum_v1_key_proto_rawDescGZIP() []byte {
 }
 
 var file_quorum_v1_key_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorum_v1_key_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_quorum_v1_key_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_quorum_v1_key_proto_goTypes = []any{
 	(Turn)(0),                      // 0: quorum.v1.Turn
 	(*KeyEntry)(nil),               // 1: quorum.v1.KeyEntry
@@ -3451,83 +3863,94 @@ var file_quorum_v1_key_proto_goTypes = []any{
 	(*TxnResponse)(nil),            // 9: quorum.v1.TxnResponse
 	(*BatchRequest)(nil),           // 10: quorum.v1.BatchRequest
 	(*BatchResponse)(nil),          // 11: quorum.v1.BatchResponse
-	(*ListRequest)(nil),            // 12: quorum.v1.ListRequest
-	(*ListResponse)(nil),           // 13: quorum.v1.ListResponse
-	(*WatchRequest)(nil),           // 14: quorum.v1.WatchRequest
-	(*WatchResponse)(nil),          // 15: quorum.v1.WatchResponse
-	(*TxnRequest_Condition)(nil),   // 16: quorum.v1.TxnRequest.Condition
-	(*TxnRequest_Owner)(nil),       // 17: quorum.v1.TxnRequest.Owner
-	(*TxnRequest_Put)(nil),         // 18: quorum.v1.TxnRequest.Put
-	(*TxnRequest_Delete)(nil),      // 19: quorum.v1.TxnRequest.Delete
-	(*BatchRequest_Operation)(nil), // 20: quorum.v1.BatchRequest.Operation
-	(*BatchRequest_Commit)(nil),    // 21: quorum.v1.BatchRequest.Commit
-	(*BatchRequest_Stamp)(nil),     // 22: quorum.v1.BatchRequest.Stamp
-	(*BatchResponse_Result)(nil),   // 23: quorum.v1.BatchResponse.Result
-	(*BatchResponse_Commit)(nil),   // 24: quorum.v1.BatchResponse.Commit
-	(*BatchResponse_Status)(nil),   // 25: quorum.v1.BatchResponse.Status
-	(*durationpb.Duration)(nil),    // 26: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),  // 27: google.protobuf.Timestamp
-	(*anypb.Any)(nil),              // 28: google.protobuf.Any
+	(*LockRequest)(nil),            // 12: quorum.v1.LockRequest
+	(*LockResponse)(nil),           // 13: quorum.v1.LockResponse
+	(*ListRequest)(nil),            // 14: quorum.v1.ListRequest
+	(*ListResponse)(nil),           // 15: quorum.v1.ListResponse
+	(*WatchRequest)(nil),           // 16: quorum.v1.WatchRequest
+	(*WatchResponse)(nil),          // 17: quorum.v1.WatchResponse
+	(*TxnRequest_Condition)(nil),   // 18: quorum.v1.TxnRequest.Condition
+	(*TxnRequest_Owner)(nil),       // 19: quorum.v1.TxnRequest.Owner
+	(*TxnRequest_Put)(nil),         // 20: quorum.v1.TxnRequest.Put
+	(*TxnRequest_Delete)(nil),      // 21: quorum.v1.TxnRequest.Delete
+	(*BatchRequest_Operation)(nil), // 22: quorum.v1.BatchRequest.Operation
+	(*BatchRequest_Commit)(nil),    // 23: quorum.v1.BatchRequest.Commit
+	(*BatchRequest_Stamp)(nil),     // 24: quorum.v1.BatchRequest.Stamp
+	(*BatchResponse_Result)(nil),   // 25: quorum.v1.BatchResponse.Result
+	(*BatchResponse_Commit)(nil),   // 26: quorum.v1.BatchResponse.Commit
+	(*BatchResponse_Status)(nil),   // 27: quorum.v1.BatchResponse.Status
+	(*LockResponse_Held)(nil),      // 28: quorum.v1.LockResponse.Held
+	(*durationpb.Duration)(nil),    // 29: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),  // 30: google.protobuf.Timestamp
+	(*anypb.Any)(nil),              // 31: google.protobuf.Any
 }
 var file_quorum_v1_key_proto_depIdxs = []int32{
-	26, // 0: quorum.v1.KeyEntry.ttl:type_name -> google.protobuf.Duration
-	27, // 1: quorum.v1.KeyEntry.time:type_name -> google.protobuf.Timestamp
-	26, // 2: quorum.v1.GetKeyRequest.timeout:type_name -> google.protobuf.Duration
+	29, // 0: quorum.v1.KeyEntry.ttl:type_name -> google.protobuf.Duration
+	30, // 1: quorum.v1.KeyEntry.time:type_name -> google.protobuf.Timestamp
+	29, // 2: quorum.v1.GetKeyRequest.timeout:type_name -> google.protobuf.Duration
 	1,  // 3: quorum.v1.GetKeyResponse.entry:type_name -> quorum.v1.KeyEntry
-	26, // 4: quorum.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
-	26, // 5: quorum.v1.PutRequest.timeout:type_name -> google.protobuf.Duration
+	29, // 4: quorum.v1.PutRequest.ttl:type_name -> google.protobuf.Duration
+	29, // 5: quorum.v1.PutRequest.timeout:type_name -> google.protobuf.Duration
 	0,  // 6: quorum.v1.PutRequest.turn:type_name -> quorum.v1.Turn
 	1,  // 7: quorum.v1.PutResponse.entry:type_name -> quorum.v1.KeyEntry
-	26, // 8: quorum.v1.DeleteRequest.timeout:type_name -> google.protobuf.Duration
+	29, // 8: quorum.v1.DeleteRequest.timeout:type_name -> google.protobuf.Duration
 	1,  // 9: quorum.v1.DeleteResponse.entry:type_name -> quorum.v1.KeyEntry
-	16, // 10: quorum.v1.TxnRequest.conditions:type_name -> quorum.v1.TxnRequest.Condition
-	18, // 11: quorum.v1.TxnRequest.puts:type_name -> quorum.v1.TxnRequest.Put
-	19, // 12: quorum.v1.TxnRequest.deletes:type_name -> quorum.v1.TxnRequest.Delete
-	26, // 13: quorum.v1.TxnRequest.timeout:type_name -> google.protobuf.Duration
+	18, // 10: quorum.v1.TxnRequest.conditions:type_name -> quorum.v1.TxnRequest.Condition
+	20, // 11: quorum.v1.TxnRequest.puts:type_name -> quorum.v1.TxnRequest.Put
+	21, // 12: quorum.v1.TxnRequest.deletes:type_name -> quorum.v1.TxnRequest.Delete
+	29, // 13: quorum.v1.TxnRequest.timeout:type_name -> google.protobuf.Duration
 	0,  // 14: quorum.v1.TxnRequest.turn:type_name -> quorum.v1.Turn
 	1,  // 15: quorum.v1.TxnResponse.entries:type_name -> quorum.v1.KeyEntry
-	20, // 16: quorum.v1.BatchRequest.operations:type_name -> quorum.v1.BatchRequest.Operation
-	23, // 17: quorum.v1.BatchResponse.results:type_name -> quorum.v1.BatchResponse.Result
-	26, // 18: quorum.v1.ListRequest.timeout:type_name -> google.protobuf.Duration
-	1,  // 19: quorum.v1.ListResponse.entries:type_name -> quorum.v1.KeyEntry
-	26, // 20: quorum.v1.WatchRequest.progress_interval:type_name -> google.protobuf.Duration
-	1,  // 21: quorum.v1.WatchResponse.entries:type_name -> quorum.v1.KeyEntry
-	17, // 22: quorum.v1.TxnRequest.Condition.if_owner:type_name -> quorum.v1.TxnRequest.Owner
-	26, // 23: quorum.v1.TxnRequest.Put.ttl:type_name -> google.protobuf.Duration
-	2,  // 24: quorum.v1.BatchRequest.Operation.get:type_name -> quorum.v1.GetKeyRequest
-	4,  // 25: quorum.v1.BatchRequest.Operation.put:type_name -> quorum.v1.PutRequest
-	6,  // 26: quorum.v1.BatchRequest.Operation.delete:type_name -> quorum.v1.DeleteRequest
-	8,  // 27: quorum.v1.BatchRequest.Operation.txn:type_name -> quorum.v1.TxnRequest
-	21, // 28: quorum.v1.BatchRequest.Operation.commit:type_name -> quorum.v1.BatchRequest.Commit
-	8,  // 29: quorum.v1.BatchRequest.Commit.txn:type_name -> quorum.v1.TxnRequest
-	22, // 30: quorum.v1.BatchRequest.Commit.producer:type_name -> quorum.v1.BatchRequest.Stamp
-	3,  // 31: quorum.v1.BatchResponse.Result.get:type_name -> quorum.v1.GetKeyResponse
-	5,  // 32: quorum.v1.BatchResponse.Result.put:type_name -> quorum.v1.PutResponse
-	7,  // 33: quorum.v1.BatchResponse.Result.delete:type_name -> quorum.v1.DeleteResponse
-	9,  // 34: quorum.v1.BatchResponse.Result.txn:type_name -> quorum.v1.TxnResponse
-	24, // 35: quorum.v1.BatchResponse.Result.commit:type_name -> quorum.v1.BatchResponse.Commit
-	25, // 36: quorum.v1.BatchResponse.Result.error:type_name -> quorum.v1.BatchResponse.Status
-	9,  // 37: quorum.v1.BatchResponse.Commit.txn:type_name -> quorum.v1.TxnResponse
-	28, // 38: quorum.v1.BatchResponse.Status.details:type_name -> google.protobuf.Any
-	2,  // 39: quorum.v1.KeyService.Get:input_type -> quorum.v1.GetKeyRequest
-	4,  // 40: quorum.v1.KeyService.Put:input_type -> quorum.v1.PutRequest
-	6,  // 41: quorum.v1.KeyService.Delete:input_type -> quorum.v1.DeleteRequest
-	8,  // 42: quorum.v1.KeyService.Txn:input_type -> quorum.v1.TxnRequest
-	10, // 43: quorum.v1.KeyService.Batch:input_type -> quorum.v1.BatchRequest
-	12, // 44: quorum.v1.KeyService.List:input_type -> quorum.v1.ListRequest
-	14, // 45: quorum.v1.KeyService.Watch:input_type -> quorum.v1.WatchRequest
-	3,  // 46: quorum.v1.KeyService.Get:output_type -> quorum.v1.GetKeyResponse
-	5,  // 47: quorum.v1.KeyService.Put:output_type -> quorum.v1.PutResponse
-	7,  // 48: quorum.v1.KeyService.Delete:output_type -> quorum.v1.DeleteResponse
-	9,  // 49: quorum.v1.KeyService.Txn:output_type -> quorum.v1.TxnResponse
-	11, // 50: quorum.v1.KeyService.Batch:output_type -> quorum.v1.BatchResponse
-	13, // 51: quorum.v1.KeyService.List:output_type -> quorum.v1.ListResponse
-	15, // 52: quorum.v1.KeyService.Watch:output_type -> quorum.v1.WatchResponse
-	46, // [46:53] is the sub-list for method output_type
-	39, // [39:46] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	22, // 16: quorum.v1.BatchRequest.operations:type_name -> quorum.v1.BatchRequest.Operation
+	25, // 17: quorum.v1.BatchResponse.results:type_name -> quorum.v1.BatchResponse.Result
+	29, // 18: quorum.v1.LockRequest.ttl:type_name -> google.protobuf.Duration
+	29, // 19: quorum.v1.LockRequest.wait:type_name -> google.protobuf.Duration
+	29, // 20: quorum.v1.LockRequest.timeout:type_name -> google.protobuf.Duration
+	29, // 21: quorum.v1.LockRequest.waited:type_name -> google.protobuf.Duration
+	28, // 22: quorum.v1.LockResponse.held:type_name -> quorum.v1.LockResponse.Held
+	29, // 23: quorum.v1.ListRequest.timeout:type_name -> google.protobuf.Duration
+	1,  // 24: quorum.v1.ListResponse.entries:type_name -> quorum.v1.KeyEntry
+	29, // 25: quorum.v1.WatchRequest.progress_interval:type_name -> google.protobuf.Duration
+	1,  // 26: quorum.v1.WatchResponse.entries:type_name -> quorum.v1.KeyEntry
+	19, // 27: quorum.v1.TxnRequest.Condition.if_owner:type_name -> quorum.v1.TxnRequest.Owner
+	29, // 28: quorum.v1.TxnRequest.Put.ttl:type_name -> google.protobuf.Duration
+	2,  // 29: quorum.v1.BatchRequest.Operation.get:type_name -> quorum.v1.GetKeyRequest
+	4,  // 30: quorum.v1.BatchRequest.Operation.put:type_name -> quorum.v1.PutRequest
+	6,  // 31: quorum.v1.BatchRequest.Operation.delete:type_name -> quorum.v1.DeleteRequest
+	8,  // 32: quorum.v1.BatchRequest.Operation.txn:type_name -> quorum.v1.TxnRequest
+	23, // 33: quorum.v1.BatchRequest.Operation.commit:type_name -> quorum.v1.BatchRequest.Commit
+	8,  // 34: quorum.v1.BatchRequest.Commit.txn:type_name -> quorum.v1.TxnRequest
+	24, // 35: quorum.v1.BatchRequest.Commit.producer:type_name -> quorum.v1.BatchRequest.Stamp
+	3,  // 36: quorum.v1.BatchResponse.Result.get:type_name -> quorum.v1.GetKeyResponse
+	5,  // 37: quorum.v1.BatchResponse.Result.put:type_name -> quorum.v1.PutResponse
+	7,  // 38: quorum.v1.BatchResponse.Result.delete:type_name -> quorum.v1.DeleteResponse
+	9,  // 39: quorum.v1.BatchResponse.Result.txn:type_name -> quorum.v1.TxnResponse
+	26, // 40: quorum.v1.BatchResponse.Result.commit:type_name -> quorum.v1.BatchResponse.Commit
+	27, // 41: quorum.v1.BatchResponse.Result.error:type_name -> quorum.v1.BatchResponse.Status
+	9,  // 42: quorum.v1.BatchResponse.Commit.txn:type_name -> quorum.v1.TxnResponse
+	31, // 43: quorum.v1.BatchResponse.Status.details:type_name -> google.protobuf.Any
+	29, // 44: quorum.v1.LockResponse.Held.valid_for:type_name -> google.protobuf.Duration
+	2,  // 45: quorum.v1.KeyService.Get:input_type -> quorum.v1.GetKeyRequest
+	4,  // 46: quorum.v1.KeyService.Put:input_type -> quorum.v1.PutRequest
+	6,  // 47: quorum.v1.KeyService.Delete:input_type -> quorum.v1.DeleteRequest
+	8,  // 48: quorum.v1.KeyService.Txn:input_type -> quorum.v1.TxnRequest
+	10, // 49: quorum.v1.KeyService.Batch:input_type -> quorum.v1.BatchRequest
+	12, // 50: quorum.v1.KeyService.Lock:input_type -> quorum.v1.LockRequest
+	14, // 51: quorum.v1.KeyService.List:input_type -> quorum.v1.ListRequest
+	16, // 52: quorum.v1.KeyService.Watch:input_type -> quorum.v1.WatchRequest
+	3,  // 53: quorum.v1.KeyService.Get:output_type -> quorum.v1.GetKeyResponse
+	5,  // 54: quorum.v1.KeyService.Put:output_type -> quorum.v1.PutResponse
+	7,  // 55: quorum.v1.KeyService.Delete:output_type -> quorum.v1.DeleteResponse
+	9,  // 56: quorum.v1.KeyService.Txn:output_type -> quorum.v1.TxnResponse
+	11, // 57: quorum.v1.KeyService.Batch:output_type -> quorum.v1.BatchResponse
+	13, // 58: quorum.v1.KeyService.Lock:output_type -> quorum.v1.LockResponse
+	15, // 59: quorum.v1.KeyService.List:output_type -> quorum.v1.ListResponse
+	17, // 60: quorum.v1.KeyService.Watch:output_type -> quorum.v1.WatchResponse
+	53, // [53:61] is the sub-list for method output_type
+	45, // [45:53] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_key_proto_init() }
@@ -3569,18 +3992,23 @@ func file_quorum_v1_key_proto_init() {
 	file_quorum_v1_key_proto_msgTypes[7].OneofWrappers = []any{}
 	file_quorum_v1_key_proto_msgTypes[8].OneofWrappers = []any{}
 	file_quorum_v1_key_proto_msgTypes[11].OneofWrappers = []any{
-		(*ListRequest_Prefix)(nil),
-		(*ListRequest_BinaryPrefix)(nil),
+		(*LockRequest_Key)(nil),
+		(*LockRequest_BinaryKey)(nil),
 	}
 	file_quorum_v1_key_proto_msgTypes[12].OneofWrappers = []any{}
 	file_quorum_v1_key_proto_msgTypes[13].OneofWrappers = []any{
+		(*ListRequest_Prefix)(nil),
+		(*ListRequest_BinaryPrefix)(nil),
+	}
+	file_quorum_v1_key_proto_msgTypes[14].OneofWrappers = []any{}
+	file_quorum_v1_key_proto_msgTypes[15].OneofWrappers = []any{
 		(*WatchRequest_Prefix)(nil),
 		(*WatchRequest_BinaryPrefix)(nil),
 		(*WatchRequest_Key)(nil),
 		(*WatchRequest_BinaryKey)(nil),
 	}
-	file_quorum_v1_key_proto_msgTypes[14].OneofWrappers = []any{}
-	file_quorum_v1_key_proto_msgTypes[15].OneofWrappers = []any{
+	file_quorum_v1_key_proto_msgTypes[16].OneofWrappers = []any{}
+	file_quorum_v1_key_proto_msgTypes[17].OneofWrappers = []any{
 		(*TxnRequest_Condition_Key)(nil),
 		(*TxnRequest_Condition_BinaryKey)(nil),
 		(*TxnRequest_Condition_IfVersion)(nil),
@@ -3589,26 +4017,26 @@ func file_quorum_v1_key_proto_init() {
 		(*TxnRequest_Condition_IfAbsent)(nil),
 		(*TxnRequest_Condition_IfOwner)(nil),
 	}
-	file_quorum_v1_key_proto_msgTypes[16].OneofWrappers = []any{}
-	file_quorum_v1_key_proto_msgTypes[17].OneofWrappers = []any{
+	file_quorum_v1_key_proto_msgTypes[18].OneofWrappers = []any{}
+	file_quorum_v1_key_proto_msgTypes[19].OneofWrappers = []any{
 		(*TxnRequest_Put_Key)(nil),
 		(*TxnRequest_Put_BinaryKey)(nil),
 		(*TxnRequest_Put_Value)(nil),
 		(*TxnRequest_Put_BinaryValue)(nil),
 	}
-	file_quorum_v1_key_proto_msgTypes[18].OneofWrappers = []any{
+	file_quorum_v1_key_proto_msgTypes[20].OneofWrappers = []any{
 		(*TxnRequest_Delete_Key)(nil),
 		(*TxnRequest_Delete_BinaryKey)(nil),
 	}
-	file_quorum_v1_key_proto_msgTypes[19].OneofWrappers = []any{
+	file_quorum_v1_key_proto_msgTypes[21].OneofWrappers = []any{
 		(*BatchRequest_Operation_Get)(nil),
 		(*BatchRequest_Operation_Put)(nil),
 		(*BatchRequest_Operation_Delete)(nil),
 		(*BatchRequest_Operation_Txn)(nil),
 		(*BatchRequest_Operation_Commit)(nil),
 	}
-	file_quorum_v1_key_proto_msgTypes[21].OneofWrappers = []any{}
-	file_quorum_v1_key_proto_msgTypes[22].OneofWrappers = []any{
+	file_quorum_v1_key_proto_msgTypes[23].OneofWrappers = []any{}
+	file_quorum_v1_key_proto_msgTypes[24].OneofWrappers = []any{
 		(*BatchResponse_Result_Get)(nil),
 		(*BatchResponse_Result_Put)(nil),
 		(*BatchResponse_Result_Delete)(nil),
@@ -3616,13 +4044,14 @@ func file_quorum_v1_key_proto_init() {
 		(*BatchResponse_Result_Commit)(nil),
 		(*BatchResponse_Result_Error)(nil),
 	}
+	file_quorum_v1_key_proto_msgTypes[27].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_key_proto_rawDesc), len(file_quorum_v1_key_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   25,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

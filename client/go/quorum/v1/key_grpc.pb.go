@@ -27,6 +27,7 @@ const (
 	KeyService_Delete_FullMethodName = "/quorum.v1.KeyService/Delete"
 	KeyService_Txn_FullMethodName    = "/quorum.v1.KeyService/Txn"
 	KeyService_Batch_FullMethodName  = "/quorum.v1.KeyService/Batch"
+	KeyService_Lock_FullMethodName   = "/quorum.v1.KeyService/Lock"
 	KeyService_List_FullMethodName   = "/quorum.v1.KeyService/List"
 	KeyService_Watch_FullMethodName  = "/quorum.v1.KeyService/Watch"
 )
@@ -79,6 +80,19 @@ type KeyServiceClient interface {
 	// operation has run, as for an oversized or malformed batch. No retry policy of gRPC may cover
 	// this method.
 	Batch(ctx context.Context, in *BatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BatchResponse], error)
+	// Acquires, renews or releases a lock. A lock is a key with a TTL, so the topic needs
+	// `key.leases=true`. Waiters get it in their order. A holder does this:
+	//
+	// 1. Repeat the same request, at any node, each time with the last `ticket`. Until it has the
+	//    lock, a call waits for up to 2 s, or for half of its deadline.
+	// 2. Act only after an answer with `held`, until `valid_for` after *sending* that call. Call
+	//    again after a third of the TTL, with a deadline of a sixth.
+	// 3. Stop for good after `lost`, or when that time is over.
+	// 4. At the end, call once more with `release`.
+	//
+	// Each call is safe to repeat (docs/errors.md, "When to retry"). The caller needs `read` and
+	// `write` on the key. A wait counts against the read quota, and the rest against the write quota.
+	Lock(ctx context.Context, in *LockRequest, opts ...grpc.CallOption) (*LockResponse, error)
 	// Returns one page of the entries with a prefix, ordered by partition and then by the key's bytes.
 	// Each page covers every write that was acknowledged before it, unless `stale_ok` is set. Neither
 	// pages nor partitions form one snapshot, but a key that exists throughout appears exactly once.
@@ -163,6 +177,16 @@ func (c *keyServiceClient) Batch(ctx context.Context, in *BatchRequest, opts ...
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type KeyService_BatchClient = grpc.ServerStreamingClient[BatchResponse]
 
+func (c *keyServiceClient) Lock(ctx context.Context, in *LockRequest, opts ...grpc.CallOption) (*LockResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(LockResponse)
+	err := c.cc.Invoke(ctx, KeyService_Lock_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *keyServiceClient) List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListResponse)
@@ -240,6 +264,19 @@ type KeyServiceServer interface {
 	// operation has run, as for an oversized or malformed batch. No retry policy of gRPC may cover
 	// this method.
 	Batch(*BatchRequest, grpc.ServerStreamingServer[BatchResponse]) error
+	// Acquires, renews or releases a lock. A lock is a key with a TTL, so the topic needs
+	// `key.leases=true`. Waiters get it in their order. A holder does this:
+	//
+	// 1. Repeat the same request, at any node, each time with the last `ticket`. Until it has the
+	//    lock, a call waits for up to 2 s, or for half of its deadline.
+	// 2. Act only after an answer with `held`, until `valid_for` after *sending* that call. Call
+	//    again after a third of the TTL, with a deadline of a sixth.
+	// 3. Stop for good after `lost`, or when that time is over.
+	// 4. At the end, call once more with `release`.
+	//
+	// Each call is safe to repeat (docs/errors.md, "When to retry"). The caller needs `read` and
+	// `write` on the key. A wait counts against the read quota, and the rest against the write quota.
+	Lock(context.Context, *LockRequest) (*LockResponse, error)
 	// Returns one page of the entries with a prefix, ordered by partition and then by the key's bytes.
 	// Each page covers every write that was acknowledged before it, unless `stale_ok` is set. Neither
 	// pages nor partitions form one snapshot, but a key that exists throughout appears exactly once.
@@ -279,6 +316,9 @@ func (UnimplementedKeyServiceServer) Txn(context.Context, *TxnRequest) (*TxnResp
 }
 func (UnimplementedKeyServiceServer) Batch(*BatchRequest, grpc.ServerStreamingServer[BatchResponse]) error {
 	return status.Error(codes.Unimplemented, "method Batch not implemented")
+}
+func (UnimplementedKeyServiceServer) Lock(context.Context, *LockRequest) (*LockResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Lock not implemented")
 }
 func (UnimplementedKeyServiceServer) List(context.Context, *ListRequest) (*ListResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method List not implemented")
@@ -390,6 +430,24 @@ func _KeyService_Batch_Handler(srv interface{}, stream grpc.ServerStream) error 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type KeyService_BatchServer = grpc.ServerStreamingServer[BatchResponse]
 
+func _KeyService_Lock_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(LockRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(KeyServiceServer).Lock(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: KeyService_Lock_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(KeyServiceServer).Lock(ctx, req.(*LockRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _KeyService_List_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListRequest)
 	if err := dec(in); err != nil {
@@ -441,6 +499,10 @@ var KeyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Txn",
 			Handler:    _KeyService_Txn_Handler,
+		},
+		{
+			MethodName: "Lock",
+			Handler:    _KeyService_Lock_Handler,
 		},
 		{
 			MethodName: "List",

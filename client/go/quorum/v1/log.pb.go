@@ -93,7 +93,9 @@ func (SnapshotKind) EnumDescriptor() ([]byte, []int) {
 //
 // A caller may send the same batch again, with the same stamp and the same number of records. The
 // log has the batch at most once, and a repeat gets the answer of the first attempt, with
-// `duplicate`. Nodes that forward an append with a stamp also repeat it themselves.
+// `duplicate`. Nodes that forward an append with a stamp also repeat it themselves. The node does
+// not compare the records, so different appends must never share a stamp: the second one would be
+// lost.
 //
 // The partition remembers the last 5 batches of a producer, so at most 5 may be outstanding on a
 // partition. A retry of an older batch fails with OUT_OF_ORDER_SEQUENCE. Its `expected_sequence` is
@@ -442,8 +444,7 @@ type AppendRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The topic's name.
 	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Index of the partition. Required, even if it is 0. A request without it fails with
-	// INVALID_REQUEST.
+	// Index of the partition. Required, unless the topic has only one or `partition_count` is set.
 	Partition *uint32 `protobuf:"varint,2,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
 	// The records, at least one. They get consecutive offsets. In a topic with
 	// `cleanup.policy=compact` each record needs a key.
@@ -498,9 +499,16 @@ type AppendRequest struct {
 	// Each node shard remembers the keys of its last 65,536 records, in partitions that had such a
 	// condition within ten minutes. So on a busy partition, the first attempt after an election or a
 	// long pause usually fails.
-	SameKeys      bool `protobuf:"varint,13,opt,name=same_keys,json=sameKeys,proto3" json:"same_keys,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SameKeys bool `protobuf:"varint,13,opt,name=same_keys,json=sameKeys,proto3" json:"same_keys,omitempty"`
+	// Instead of `partition`: the number of partitions over which the writers spread their keys. The
+	// node hashes the keys as for GetRequest.partition_count, and they must all lead to one
+	// partition. If the topic has another number, the result is INVALID_REQUEST.
+	//
+	// A caller that does not know the partition cannot count its sequences. So it stamps each append
+	// with the next `producer_epoch`, and with `base_sequence` 0.
+	PartitionCount *uint32 `protobuf:"varint,14,opt,name=partition_count,json=partitionCount,proto3,oneof" json:"partition_count,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *AppendRequest) Reset() {
@@ -624,6 +632,13 @@ func (x *AppendRequest) GetSameKeys() bool {
 	return false
 }
 
+func (x *AppendRequest) GetPartitionCount() uint32 {
+	if x != nil && x.PartitionCount != nil {
+		return *x.PartitionCount
+	}
+	return 0
+}
+
 // A committed append.
 type AppendResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -638,6 +653,8 @@ type AppendResponse struct {
 	Duplicate bool `protobuf:"varint,4,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
 	// The id of the topic. Offsets and producers are valid only together with it.
 	TopicId *uint64 `protobuf:"varint,5,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	// Index of the partition. Present only if the request has not named it.
+	Partition *uint32 `protobuf:"varint,6,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
 	// For people: the records are committed, but may not be what the caller meant
 	// (AppendRequest.records). Programs must not parse the text.
 	Warning       *string `protobuf:"bytes,15,opt,name=warning,proto3,oneof" json:"warning,omitempty"`
@@ -706,6 +723,13 @@ func (x *AppendResponse) GetDuplicate() bool {
 func (x *AppendResponse) GetTopicId() uint64 {
 	if x != nil && x.TopicId != nil {
 		return *x.TopicId
+	}
+	return 0
+}
+
+func (x *AppendResponse) GetPartition() uint32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
 	}
 	return 0
 }
@@ -1518,6 +1542,397 @@ func (x *TailManyResponse) GetProgress() *TailManyResponse_Progress {
 	return nil
 }
 
+// A message of a consumer. The fields up to `cluster_id` belong only into the first one of a
+// stream.
+type ConsumeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The topic to read. Required. A topic with `cleanup.policy=compact` needs `history.ms`, and the
+	// group then gets its changes.
+	Topic string `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// The group. Required. It is a topic with `cleanup.policy=compact`, without `key.partitioner`,
+	// and with at least as many partitions as `topic`. Its partition N holds the position in
+	// partition N.
+	Group string `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	// The id of the member, such as the name of its pod; at most 255 bytes. Each running copy needs
+	// its own. Empty: the node draws one, and `resume_token` keeps it.
+	Member string `protobuf:"bytes,3,opt,name=member,proto3" json:"member,omitempty"`
+	// The start of a partition without a stored position. Absent: `earliest`.
+	//
+	// Types that are valid to be assigned to Start:
+	//
+	//	*ConsumeRequest_Earliest
+	//	*ConsumeRequest_Latest
+	//	*ConsumeRequest_TimestampMs
+	Start isConsumeRequest_Start `protobuf_oneof:"start"`
+	// The most records in a batch. 0: 1,000. A batch also ends at about 1 MiB, and never waits for
+	// more records.
+	//
+	// The first batch of a grant has one record. The limit doubles with each full batch that is
+	// answered within a third of `timeout`, or in twice the time of a single record. A slower batch
+	// halves it.
+	MaxRecords uint32 `protobuf:"varint,7,opt,name=max_records,json=maxRecords,proto3" json:"max_records,omitempty"`
+	// The most batches without an answer, of all partitions together. 0: one. Raise it to handle
+	// partitions concurrently. Without `store_interval`, a partition gets its next batch only when
+	// the position behind the last one is stored.
+	Window uint32 `protobuf:"varint,8,opt,name=window,proto3" json:"window,omitempty"`
+	// Store each partition's position only so often, instead of after each batch. Within `window`, a
+	// partition with a backlog then gets up to 16 batches or 2 MiB in advance. Handle them in order.
+	// A crash repeats these, and the batches of one interval.
+	StoreInterval *durationpb.Duration `protobuf:"bytes,9,opt,name=store_interval,json=storeInterval,proto3" json:"store_interval,omitempty"`
+	// True: batches have `text_records` instead of `record_batches`.
+	AsText bool `protobuf:"varint,10,opt,name=as_text,json=asText,proto3" json:"as_text,omitempty"`
+	// True: the member leaves, and the stream ends with OK, once its partitions have reached the ends
+	// that they had at the first stream. A partition with a `problem` is not retried. The member
+	// waits while a partition has no live owner, unless an end is still unknown after 30 s. That is a
+	// `problem` too.
+	UntilEnd bool `protobuf:"varint,11,opt,name=until_end,json=untilEnd,proto3" json:"until_end,omitempty"`
+	// The last one of an earlier stream of this process. Empty: a new member. A restarted process
+	// must not use the token of its predecessor.
+	ResumeToken string `protobuf:"bytes,12,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
+	// The id of the cluster that the caller means, as in AppendRequest. Empty: not checked.
+	ClusterId string `protobuf:"bytes,13,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// The `ack` of each batch that is handled. It also covers the earlier batches of its grant. An
+	// ack is safe to repeat, also on a later stream. So a first request repeats the last ack of each
+	// partition, because the earlier node may not have stored it.
+	Acks []string `protobuf:"bytes,14,rep,name=acks,proto3" json:"acks,omitempty"`
+	// The `ack` of each batch that has arrived and has no answer yet. A first request must name them
+	// all, or the node sends their records again. Later, any request proves that the client lives.
+	Running []string `protobuf:"bytes,15,rep,name=running,proto3" json:"running,omitempty"`
+	// Batches whose handler has failed. The node reports a `problem`, gives the grant up, and retries
+	// from the stored position after a back-off. Drop all later batches with the same `token`,
+	// without an answer. A first request repeats the entries whose grant has not been in `lost`.
+	Failed []*ConsumeRequest_Failure `protobuf:"bytes,16,rep,name=failed,proto3" json:"failed,omitempty"`
+	// The `ack` of each batch that the client gives back unhandled: after `revoked`, with `leave`, or
+	// because its lease has run out. It acts as `failed`, but without a `problem` or a back-off.
+	Returned []string `protobuf:"bytes,17,rep,name=returned,proto3" json:"returned,omitempty"`
+	// True: send no further batch, hand the partitions over, and end the stream with OK. Go on
+	// answering until then. A member that merely closes its stream keeps its partitions for the
+	// group's `lead.grace.ms`.
+	Leave bool `protobuf:"varint,18,opt,name=leave,proto3" json:"leave,omitempty"`
+	// Asks for a `lease`; it rises from one request to the next. If the first request has a number,
+	// the member lives only by its numbered requests. Send one each second, or ten in each `timeout`
+	// if that is more often. Requests in between need none.
+	Number        uint64 `protobuf:"varint,19,opt,name=number,proto3" json:"number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumeRequest) Reset() {
+	*x = ConsumeRequest{}
+	mi := &file_quorum_v1_log_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumeRequest) ProtoMessage() {}
+
+func (x *ConsumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_log_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumeRequest.ProtoReflect.Descriptor instead.
+func (*ConsumeRequest) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ConsumeRequest) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *ConsumeRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *ConsumeRequest) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
+func (x *ConsumeRequest) GetStart() isConsumeRequest_Start {
+	if x != nil {
+		return x.Start
+	}
+	return nil
+}
+
+func (x *ConsumeRequest) GetEarliest() bool {
+	if x != nil {
+		if x, ok := x.Start.(*ConsumeRequest_Earliest); ok {
+			return x.Earliest
+		}
+	}
+	return false
+}
+
+func (x *ConsumeRequest) GetLatest() bool {
+	if x != nil {
+		if x, ok := x.Start.(*ConsumeRequest_Latest); ok {
+			return x.Latest
+		}
+	}
+	return false
+}
+
+func (x *ConsumeRequest) GetTimestampMs() int64 {
+	if x != nil {
+		if x, ok := x.Start.(*ConsumeRequest_TimestampMs); ok {
+			return x.TimestampMs
+		}
+	}
+	return 0
+}
+
+func (x *ConsumeRequest) GetMaxRecords() uint32 {
+	if x != nil {
+		return x.MaxRecords
+	}
+	return 0
+}
+
+func (x *ConsumeRequest) GetWindow() uint32 {
+	if x != nil {
+		return x.Window
+	}
+	return 0
+}
+
+func (x *ConsumeRequest) GetStoreInterval() *durationpb.Duration {
+	if x != nil {
+		return x.StoreInterval
+	}
+	return nil
+}
+
+func (x *ConsumeRequest) GetAsText() bool {
+	if x != nil {
+		return x.AsText
+	}
+	return false
+}
+
+func (x *ConsumeRequest) GetUntilEnd() bool {
+	if x != nil {
+		return x.UntilEnd
+	}
+	return false
+}
+
+func (x *ConsumeRequest) GetResumeToken() string {
+	if x != nil {
+		return x.ResumeToken
+	}
+	return ""
+}
+
+func (x *ConsumeRequest) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *ConsumeRequest) GetAcks() []string {
+	if x != nil {
+		return x.Acks
+	}
+	return nil
+}
+
+func (x *ConsumeRequest) GetRunning() []string {
+	if x != nil {
+		return x.Running
+	}
+	return nil
+}
+
+func (x *ConsumeRequest) GetFailed() []*ConsumeRequest_Failure {
+	if x != nil {
+		return x.Failed
+	}
+	return nil
+}
+
+func (x *ConsumeRequest) GetReturned() []string {
+	if x != nil {
+		return x.Returned
+	}
+	return nil
+}
+
+func (x *ConsumeRequest) GetLeave() bool {
+	if x != nil {
+		return x.Leave
+	}
+	return false
+}
+
+func (x *ConsumeRequest) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+type isConsumeRequest_Start interface {
+	isConsumeRequest_Start()
+}
+
+type ConsumeRequest_Earliest struct {
+	// At the first record that the log still has. Must be true.
+	Earliest bool `protobuf:"varint,4,opt,name=earliest,proto3,oneof"`
+}
+
+type ConsumeRequest_Latest struct {
+	// At the end of the log. A partition that the topic gains meanwhile starts at its first record.
+	// Must be true.
+	Latest bool `protobuf:"varint,5,opt,name=latest,proto3,oneof"`
+}
+
+type ConsumeRequest_TimestampMs struct {
+	// At the first batch that was appended at or after this time, as in TailRequest.
+	TimestampMs int64 `protobuf:"varint,6,opt,name=timestamp_ms,json=timestampMs,proto3,oneof"`
+}
+
+func (*ConsumeRequest_Earliest) isConsumeRequest_Start() {}
+
+func (*ConsumeRequest_Latest) isConsumeRequest_Start() {}
+
+func (*ConsumeRequest_TimestampMs) isConsumeRequest_Start() {}
+
+// A message to a consumer. One comes each second, even if it is empty. Apply its fields from the
+// last to the first, so that `lost` comes before `lease`, and that before `batches`.
+type ConsumeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most `window` have no answer.
+	Batches []*ConsumeResponse_Batch `protobuf:"bytes,1,rep,name=batches,proto3" json:"batches,omitempty"`
+	// Answers a request's `number`.
+	Lease *ConsumeResponse_Lease `protobuf:"bytes,2,opt,name=lease,proto3" json:"lease,omitempty"`
+	// Grants that are about to move. They get no further batch. Finish the running one, and name the
+	// first one that still waits in `returned`.
+	Revoked []*ConsumeResponse_Grant `protobuf:"bytes,3,rep,name=revoked,proto3" json:"revoked,omitempty"`
+	// Grants that have ended, also in good order. Cancel their handlers, and drop their batches and
+	// acks. The partition may return with a new grant, whose batches must wait for the old handler.
+	Lost []*ConsumeResponse_Grant `protobuf:"bytes,4,rep,name=lost,proto3" json:"lost,omitempty"`
+	// Partitions that pause. The node retries each with a back-off of up to 10 s, and never skips a
+	// record by itself.
+	Problems []*ConsumeResponse_Problem `protobuf:"bytes,5,rep,name=problems,proto3" json:"problems,omitempty"`
+	// For people: why the member has been blocked for 10 s, or that a new group skips a snapshot.
+	Warnings []string `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Keep it for the next stream. Empty: the last one still holds.
+	ResumeToken string `protobuf:"bytes,7,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
+	// The group's `lead.timeout.ms`. Absent: the last one still holds. If it is below 9 s, responses
+	// come more often, and a third of it is the time after which to leave a silent node.
+	Timeout       *durationpb.Duration `protobuf:"bytes,8,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumeResponse) Reset() {
+	*x = ConsumeResponse{}
+	mi := &file_quorum_v1_log_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumeResponse) ProtoMessage() {}
+
+func (x *ConsumeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_log_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumeResponse.ProtoReflect.Descriptor instead.
+func (*ConsumeResponse) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ConsumeResponse) GetBatches() []*ConsumeResponse_Batch {
+	if x != nil {
+		return x.Batches
+	}
+	return nil
+}
+
+func (x *ConsumeResponse) GetLease() *ConsumeResponse_Lease {
+	if x != nil {
+		return x.Lease
+	}
+	return nil
+}
+
+func (x *ConsumeResponse) GetRevoked() []*ConsumeResponse_Grant {
+	if x != nil {
+		return x.Revoked
+	}
+	return nil
+}
+
+func (x *ConsumeResponse) GetLost() []*ConsumeResponse_Grant {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
+func (x *ConsumeResponse) GetProblems() []*ConsumeResponse_Problem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+func (x *ConsumeResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *ConsumeResponse) GetResumeToken() string {
+	if x != nil {
+		return x.ResumeToken
+	}
+	return ""
+}
+
+func (x *ConsumeResponse) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
 // Reads a bounded range of one partition. TailRequest says what happens while a replica joins,
 // installs a snapshot or awaits its restore.
 type ReadRequest struct {
@@ -1577,7 +1992,7 @@ type ReadRequest struct {
 
 func (x *ReadRequest) Reset() {
 	*x = ReadRequest{}
-	mi := &file_quorum_v1_log_proto_msgTypes[11]
+	mi := &file_quorum_v1_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1589,7 +2004,7 @@ func (x *ReadRequest) String() string {
 func (*ReadRequest) ProtoMessage() {}
 
 func (x *ReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[11]
+	mi := &file_quorum_v1_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1602,7 +2017,7 @@ func (x *ReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{11}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReadRequest) GetTopic() string {
@@ -1814,7 +2229,7 @@ type ReadResponse struct {
 
 func (x *ReadResponse) Reset() {
 	*x = ReadResponse{}
-	mi := &file_quorum_v1_log_proto_msgTypes[12]
+	mi := &file_quorum_v1_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1826,7 +2241,7 @@ func (x *ReadResponse) String() string {
 func (*ReadResponse) ProtoMessage() {}
 
 func (x *ReadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[12]
+	mi := &file_quorum_v1_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1839,7 +2254,7 @@ func (x *ReadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadResponse.ProtoReflect.Descriptor instead.
 func (*ReadResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{12}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReadResponse) GetBatches() []*RecordBatch {
@@ -1955,7 +2370,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_quorum_v1_log_proto_msgTypes[13]
+	mi := &file_quorum_v1_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1967,7 +2382,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[13]
+	mi := &file_quorum_v1_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1980,7 +2395,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{13}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GetRequest) GetTopic() string {
@@ -2156,7 +2571,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_quorum_v1_log_proto_msgTypes[14]
+	mi := &file_quorum_v1_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2168,7 +2583,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[14]
+	mi := &file_quorum_v1_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2181,7 +2596,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{14}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GetResponse) GetRecord() *TextRecord {
@@ -2266,7 +2681,7 @@ type ListOffsetsRequest struct {
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_quorum_v1_log_proto_msgTypes[15]
+	mi := &file_quorum_v1_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2278,7 +2693,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[15]
+	mi := &file_quorum_v1_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2291,7 +2706,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{15}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListOffsetsRequest) GetTopics() []*ListOffsetsRequest_Topic {
@@ -2354,7 +2769,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_quorum_v1_log_proto_msgTypes[16]
+	mi := &file_quorum_v1_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2366,7 +2781,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[16]
+	mi := &file_quorum_v1_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2379,7 +2794,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{16}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListOffsetsResponse) GetTopics() []*ListOffsetsResponse_Topic {
@@ -2426,7 +2841,7 @@ type InitProducerRequest struct {
 
 func (x *InitProducerRequest) Reset() {
 	*x = InitProducerRequest{}
-	mi := &file_quorum_v1_log_proto_msgTypes[17]
+	mi := &file_quorum_v1_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2438,7 +2853,7 @@ func (x *InitProducerRequest) String() string {
 func (*InitProducerRequest) ProtoMessage() {}
 
 func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[17]
+	mi := &file_quorum_v1_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2451,7 +2866,7 @@ func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerRequest.ProtoReflect.Descriptor instead.
 func (*InitProducerRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{17}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *InitProducerRequest) GetName() string {
@@ -2531,7 +2946,7 @@ type InitProducerResponse struct {
 
 func (x *InitProducerResponse) Reset() {
 	*x = InitProducerResponse{}
-	mi := &file_quorum_v1_log_proto_msgTypes[18]
+	mi := &file_quorum_v1_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2543,7 +2958,7 @@ func (x *InitProducerResponse) String() string {
 func (*InitProducerResponse) ProtoMessage() {}
 
 func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[18]
+	mi := &file_quorum_v1_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2556,7 +2971,7 @@ func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerResponse.ProtoReflect.Descriptor instead.
 func (*InitProducerResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{18}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *InitProducerResponse) GetProducerId() int64 {
@@ -2601,7 +3016,7 @@ type UploadSnapshotRequest struct {
 
 func (x *UploadSnapshotRequest) Reset() {
 	*x = UploadSnapshotRequest{}
-	mi := &file_quorum_v1_log_proto_msgTypes[19]
+	mi := &file_quorum_v1_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2613,7 +3028,7 @@ func (x *UploadSnapshotRequest) String() string {
 func (*UploadSnapshotRequest) ProtoMessage() {}
 
 func (x *UploadSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[19]
+	mi := &file_quorum_v1_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2626,7 +3041,7 @@ func (x *UploadSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*UploadSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{19}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UploadSnapshotRequest) GetHeader() *UploadSnapshotRequest_Header {
@@ -2661,7 +3076,7 @@ type UploadSnapshotResponse struct {
 
 func (x *UploadSnapshotResponse) Reset() {
 	*x = UploadSnapshotResponse{}
-	mi := &file_quorum_v1_log_proto_msgTypes[20]
+	mi := &file_quorum_v1_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2673,7 +3088,7 @@ func (x *UploadSnapshotResponse) String() string {
 func (*UploadSnapshotResponse) ProtoMessage() {}
 
 func (x *UploadSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[20]
+	mi := &file_quorum_v1_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2686,7 +3101,7 @@ func (x *UploadSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*UploadSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{20}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UploadSnapshotResponse) GetAdopted() bool {
@@ -2733,7 +3148,7 @@ type AppendBatchRequest_Topic struct {
 
 func (x *AppendBatchRequest_Topic) Reset() {
 	*x = AppendBatchRequest_Topic{}
-	mi := &file_quorum_v1_log_proto_msgTypes[21]
+	mi := &file_quorum_v1_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2745,7 +3160,7 @@ func (x *AppendBatchRequest_Topic) String() string {
 func (*AppendBatchRequest_Topic) ProtoMessage() {}
 
 func (x *AppendBatchRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[21]
+	mi := &file_quorum_v1_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2806,7 +3221,7 @@ type AppendBatchRequest_Partition struct {
 
 func (x *AppendBatchRequest_Partition) Reset() {
 	*x = AppendBatchRequest_Partition{}
-	mi := &file_quorum_v1_log_proto_msgTypes[22]
+	mi := &file_quorum_v1_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2818,7 +3233,7 @@ func (x *AppendBatchRequest_Partition) String() string {
 func (*AppendBatchRequest_Partition) ProtoMessage() {}
 
 func (x *AppendBatchRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[22]
+	mi := &file_quorum_v1_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2896,7 +3311,7 @@ type AppendBatchResponse_Topic struct {
 
 func (x *AppendBatchResponse_Topic) Reset() {
 	*x = AppendBatchResponse_Topic{}
-	mi := &file_quorum_v1_log_proto_msgTypes[23]
+	mi := &file_quorum_v1_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2908,7 +3323,7 @@ func (x *AppendBatchResponse_Topic) String() string {
 func (*AppendBatchResponse_Topic) ProtoMessage() {}
 
 func (x *AppendBatchResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[23]
+	mi := &file_quorum_v1_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2960,7 +3375,7 @@ type AppendBatchResponse_Partition struct {
 
 func (x *AppendBatchResponse_Partition) Reset() {
 	*x = AppendBatchResponse_Partition{}
-	mi := &file_quorum_v1_log_proto_msgTypes[24]
+	mi := &file_quorum_v1_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2972,7 +3387,7 @@ func (x *AppendBatchResponse_Partition) String() string {
 func (*AppendBatchResponse_Partition) ProtoMessage() {}
 
 func (x *AppendBatchResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[24]
+	mi := &file_quorum_v1_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3082,7 +3497,7 @@ type AppendBatchResponse_Committed struct {
 
 func (x *AppendBatchResponse_Committed) Reset() {
 	*x = AppendBatchResponse_Committed{}
-	mi := &file_quorum_v1_log_proto_msgTypes[25]
+	mi := &file_quorum_v1_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3094,7 +3509,7 @@ func (x *AppendBatchResponse_Committed) String() string {
 func (*AppendBatchResponse_Committed) ProtoMessage() {}
 
 func (x *AppendBatchResponse_Committed) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[25]
+	mi := &file_quorum_v1_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3163,7 +3578,7 @@ type TailResponse_Records struct {
 
 func (x *TailResponse_Records) Reset() {
 	*x = TailResponse_Records{}
-	mi := &file_quorum_v1_log_proto_msgTypes[26]
+	mi := &file_quorum_v1_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3175,7 +3590,7 @@ func (x *TailResponse_Records) String() string {
 func (*TailResponse_Records) ProtoMessage() {}
 
 func (x *TailResponse_Records) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[26]
+	mi := &file_quorum_v1_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3227,7 +3642,7 @@ type TailResponse_TextRecords struct {
 
 func (x *TailResponse_TextRecords) Reset() {
 	*x = TailResponse_TextRecords{}
-	mi := &file_quorum_v1_log_proto_msgTypes[27]
+	mi := &file_quorum_v1_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3239,7 +3654,7 @@ func (x *TailResponse_TextRecords) String() string {
 func (*TailResponse_TextRecords) ProtoMessage() {}
 
 func (x *TailResponse_TextRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[27]
+	mi := &file_quorum_v1_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3311,7 +3726,7 @@ type TailResponse_Progress struct {
 
 func (x *TailResponse_Progress) Reset() {
 	*x = TailResponse_Progress{}
-	mi := &file_quorum_v1_log_proto_msgTypes[28]
+	mi := &file_quorum_v1_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3323,7 +3738,7 @@ func (x *TailResponse_Progress) String() string {
 func (*TailResponse_Progress) ProtoMessage() {}
 
 func (x *TailResponse_Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[28]
+	mi := &file_quorum_v1_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3414,7 +3829,7 @@ type TailResponse_Reset struct {
 
 func (x *TailResponse_Reset) Reset() {
 	*x = TailResponse_Reset{}
-	mi := &file_quorum_v1_log_proto_msgTypes[29]
+	mi := &file_quorum_v1_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3426,7 +3841,7 @@ func (x *TailResponse_Reset) String() string {
 func (*TailResponse_Reset) ProtoMessage() {}
 
 func (x *TailResponse_Reset) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[29]
+	mi := &file_quorum_v1_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3518,7 +3933,7 @@ type TailResponse_SnapshotPiece struct {
 
 func (x *TailResponse_SnapshotPiece) Reset() {
 	*x = TailResponse_SnapshotPiece{}
-	mi := &file_quorum_v1_log_proto_msgTypes[30]
+	mi := &file_quorum_v1_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3530,7 +3945,7 @@ func (x *TailResponse_SnapshotPiece) String() string {
 func (*TailResponse_SnapshotPiece) ProtoMessage() {}
 
 func (x *TailResponse_SnapshotPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[30]
+	mi := &file_quorum_v1_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3564,7 +3979,7 @@ type TailResponse_SnapshotEnd struct {
 
 func (x *TailResponse_SnapshotEnd) Reset() {
 	*x = TailResponse_SnapshotEnd{}
-	mi := &file_quorum_v1_log_proto_msgTypes[31]
+	mi := &file_quorum_v1_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3576,7 +3991,7 @@ func (x *TailResponse_SnapshotEnd) String() string {
 func (*TailResponse_SnapshotEnd) ProtoMessage() {}
 
 func (x *TailResponse_SnapshotEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[31]
+	mi := &file_quorum_v1_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3614,7 +4029,7 @@ type TailManyRequest_Add struct {
 
 func (x *TailManyRequest_Add) Reset() {
 	*x = TailManyRequest_Add{}
-	mi := &file_quorum_v1_log_proto_msgTypes[32]
+	mi := &file_quorum_v1_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3626,7 +4041,7 @@ func (x *TailManyRequest_Add) String() string {
 func (*TailManyRequest_Add) ProtoMessage() {}
 
 func (x *TailManyRequest_Add) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[32]
+	mi := &file_quorum_v1_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3678,7 +4093,7 @@ type TailManyResponse_Entry struct {
 
 func (x *TailManyResponse_Entry) Reset() {
 	*x = TailManyResponse_Entry{}
-	mi := &file_quorum_v1_log_proto_msgTypes[33]
+	mi := &file_quorum_v1_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3690,7 +4105,7 @@ func (x *TailManyResponse_Entry) String() string {
 func (*TailManyResponse_Entry) ProtoMessage() {}
 
 func (x *TailManyResponse_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[33]
+	mi := &file_quorum_v1_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3782,7 +4197,7 @@ type TailManyResponse_Progress struct {
 
 func (x *TailManyResponse_Progress) Reset() {
 	*x = TailManyResponse_Progress{}
-	mi := &file_quorum_v1_log_proto_msgTypes[34]
+	mi := &file_quorum_v1_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3794,7 +4209,7 @@ func (x *TailManyResponse_Progress) String() string {
 func (*TailManyResponse_Progress) ProtoMessage() {}
 
 func (x *TailManyResponse_Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[34]
+	mi := &file_quorum_v1_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3817,6 +4232,350 @@ func (x *TailManyResponse_Progress) GetOpenTails() uint32 {
 	return 0
 }
 
+// A batch that was not handled.
+type ConsumeRequest_Failure struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The batch's `ack`.
+	Ack string `protobuf:"bytes,1,opt,name=ack,proto3" json:"ack,omitempty"`
+	// The handler's error, for the text of the `problem`, which keeps 1 KiB of it. May be empty.
+	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumeRequest_Failure) Reset() {
+	*x = ConsumeRequest_Failure{}
+	mi := &file_quorum_v1_log_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumeRequest_Failure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumeRequest_Failure) ProtoMessage() {}
+
+func (x *ConsumeRequest_Failure) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_log_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumeRequest_Failure.ProtoReflect.Descriptor instead.
+func (*ConsumeRequest_Failure) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{11, 0}
+}
+
+func (x *ConsumeRequest_Failure) GetAck() string {
+	if x != nil {
+		return x.Ack
+	}
+	return ""
+}
+
+func (x *ConsumeRequest_Failure) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+// Consecutive records of one partition; at least one.
+type ConsumeResponse_Batch struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The records, as in TailResponse.Records. A record's offset is `base_offset` + `offset_delta`.
+	RecordBatches []*RecordBatch `protobuf:"bytes,1,rep,name=record_batches,json=recordBatches,proto3" json:"record_batches,omitempty"`
+	// The offset after the last record.
+	NextOffset *int64 `protobuf:"varint,2,opt,name=next_offset,json=nextOffset,proto3,oneof" json:"next_offset,omitempty"`
+	// The high watermark that the serving node knows.
+	HighWatermark *int64 `protobuf:"varint,3,opt,name=high_watermark,json=highWatermark,proto3,oneof" json:"high_watermark,omitempty"`
+	// The records as text, for a request with `as_text`.
+	TextRecords []*TextRecord `protobuf:"bytes,4,rep,name=text_records,json=textRecords,proto3" json:"text_records,omitempty"`
+	// Index of the partition.
+	Partition *uint32 `protobuf:"varint,5,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	// Names this batch in `acks`, `running`, `failed` and `returned`. It is opaque.
+	Ack string `protobuf:"bytes,6,opt,name=ack,proto3" json:"ack,omitempty"`
+	// The first part of the grant's fencing token. The pair (`leader_epoch`, `token`) rises with
+	// each owner of the partition.
+	LeaderEpoch *int64 `protobuf:"varint,7,opt,name=leader_epoch,json=leaderEpoch,proto3,oneof" json:"leader_epoch,omitempty"`
+	// The second part of the fencing token.
+	Token *int64 `protobuf:"varint,8,opt,name=token,proto3,oneof" json:"token,omitempty"`
+	// The id of the topic that is read.
+	TopicId       *uint64 `protobuf:"varint,9,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumeResponse_Batch) Reset() {
+	*x = ConsumeResponse_Batch{}
+	mi := &file_quorum_v1_log_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumeResponse_Batch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumeResponse_Batch) ProtoMessage() {}
+
+func (x *ConsumeResponse_Batch) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_log_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumeResponse_Batch.ProtoReflect.Descriptor instead.
+func (*ConsumeResponse_Batch) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{12, 0}
+}
+
+func (x *ConsumeResponse_Batch) GetRecordBatches() []*RecordBatch {
+	if x != nil {
+		return x.RecordBatches
+	}
+	return nil
+}
+
+func (x *ConsumeResponse_Batch) GetNextOffset() int64 {
+	if x != nil && x.NextOffset != nil {
+		return *x.NextOffset
+	}
+	return 0
+}
+
+func (x *ConsumeResponse_Batch) GetHighWatermark() int64 {
+	if x != nil && x.HighWatermark != nil {
+		return *x.HighWatermark
+	}
+	return 0
+}
+
+func (x *ConsumeResponse_Batch) GetTextRecords() []*TextRecord {
+	if x != nil {
+		return x.TextRecords
+	}
+	return nil
+}
+
+func (x *ConsumeResponse_Batch) GetPartition() uint32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
+	}
+	return 0
+}
+
+func (x *ConsumeResponse_Batch) GetAck() string {
+	if x != nil {
+		return x.Ack
+	}
+	return ""
+}
+
+func (x *ConsumeResponse_Batch) GetLeaderEpoch() int64 {
+	if x != nil && x.LeaderEpoch != nil {
+		return *x.LeaderEpoch
+	}
+	return 0
+}
+
+func (x *ConsumeResponse_Batch) GetToken() int64 {
+	if x != nil && x.Token != nil {
+		return *x.Token
+	}
+	return 0
+}
+
+func (x *ConsumeResponse_Batch) GetTopicId() uint64 {
+	if x != nil && x.TopicId != nil {
+		return *x.TopicId
+	}
+	return 0
+}
+
+// No other member gets this member's partitions for a time, unless `lead.grace.ms` was shortened
+// or the clock rates differ by 10 %. It holds across streams. If it runs out, cancel all
+// handlers, and give their batches back in `returned`.
+type ConsumeResponse_Lease struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The newest `number` that is answered.
+	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// The time, counted from *sending* that request.
+	ValidFor      *durationpb.Duration `protobuf:"bytes,2,opt,name=valid_for,json=validFor,proto3" json:"valid_for,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumeResponse_Lease) Reset() {
+	*x = ConsumeResponse_Lease{}
+	mi := &file_quorum_v1_log_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumeResponse_Lease) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumeResponse_Lease) ProtoMessage() {}
+
+func (x *ConsumeResponse_Lease) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_log_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumeResponse_Lease.ProtoReflect.Descriptor instead.
+func (*ConsumeResponse_Lease) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{12, 1}
+}
+
+func (x *ConsumeResponse_Lease) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *ConsumeResponse_Lease) GetValidFor() *durationpb.Duration {
+	if x != nil {
+		return x.ValidFor
+	}
+	return nil
+}
+
+// One ownership of one partition.
+type ConsumeResponse_Grant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Index of the partition.
+	Partition *uint32 `protobuf:"varint,1,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	// The `token` of its batches.
+	Token         *int64 `protobuf:"varint,2,opt,name=token,proto3,oneof" json:"token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumeResponse_Grant) Reset() {
+	*x = ConsumeResponse_Grant{}
+	mi := &file_quorum_v1_log_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumeResponse_Grant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumeResponse_Grant) ProtoMessage() {}
+
+func (x *ConsumeResponse_Grant) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_log_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumeResponse_Grant.ProtoReflect.Descriptor instead.
+func (*ConsumeResponse_Grant) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{12, 2}
+}
+
+func (x *ConsumeResponse_Grant) GetPartition() uint32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
+	}
+	return 0
+}
+
+func (x *ConsumeResponse_Grant) GetToken() int64 {
+	if x != nil && x.Token != nil {
+		return *x.Token
+	}
+	return 0
+}
+
+// Why a partition pauses.
+type ConsumeResponse_Problem struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Index of the partition.
+	Partition *uint32 `protobuf:"varint,1,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
+	// ABORTED follows `failed`. OUT_OF_RANGE, TOPIC_REPLACED and RECORDS_LOST mean that the log no
+	// longer has the position. FAILED_PRECONDITION without a reason means that the stored value is
+	// no position. Other errors are those of Tail and KeyService.Txn. If a command can skip the
+	// record or repair the position, the message ends with it.
+	Status        *status.Status `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumeResponse_Problem) Reset() {
+	*x = ConsumeResponse_Problem{}
+	mi := &file_quorum_v1_log_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumeResponse_Problem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumeResponse_Problem) ProtoMessage() {}
+
+func (x *ConsumeResponse_Problem) ProtoReflect() protoreflect.Message {
+	mi := &file_quorum_v1_log_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumeResponse_Problem.ProtoReflect.Descriptor instead.
+func (*ConsumeResponse_Problem) Descriptor() ([]byte, []int) {
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{12, 3}
+}
+
+func (x *ConsumeResponse_Problem) GetPartition() uint32 {
+	if x != nil && x.Partition != nil {
+		return *x.Partition
+	}
+	return 0
+}
+
+func (x *ConsumeResponse_Problem) GetStatus() *status.Status {
+	if x != nil {
+		return x.Status
+	}
+	return nil
+}
+
 // The partitions of one topic.
 type ListOffsetsRequest_Topic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3833,7 +4592,7 @@ type ListOffsetsRequest_Topic struct {
 
 func (x *ListOffsetsRequest_Topic) Reset() {
 	*x = ListOffsetsRequest_Topic{}
-	mi := &file_quorum_v1_log_proto_msgTypes[35]
+	mi := &file_quorum_v1_log_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3845,7 +4604,7 @@ func (x *ListOffsetsRequest_Topic) String() string {
 func (*ListOffsetsRequest_Topic) ProtoMessage() {}
 
 func (x *ListOffsetsRequest_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[35]
+	mi := &file_quorum_v1_log_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3858,7 +4617,7 @@ func (x *ListOffsetsRequest_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest_Topic.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest_Topic) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{15, 0}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{17, 0}
 }
 
 func (x *ListOffsetsRequest_Topic) GetTopic() string {
@@ -3899,7 +4658,7 @@ type ListOffsetsResponse_Topic struct {
 
 func (x *ListOffsetsResponse_Topic) Reset() {
 	*x = ListOffsetsResponse_Topic{}
-	mi := &file_quorum_v1_log_proto_msgTypes[36]
+	mi := &file_quorum_v1_log_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3911,7 +4670,7 @@ func (x *ListOffsetsResponse_Topic) String() string {
 func (*ListOffsetsResponse_Topic) ProtoMessage() {}
 
 func (x *ListOffsetsResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[36]
+	mi := &file_quorum_v1_log_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3924,7 +4683,7 @@ func (x *ListOffsetsResponse_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse_Topic.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse_Topic) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{16, 0}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{18, 0}
 }
 
 func (x *ListOffsetsResponse_Topic) GetTopic() string {
@@ -3989,7 +4748,7 @@ type ListOffsetsResponse_Partition struct {
 
 func (x *ListOffsetsResponse_Partition) Reset() {
 	*x = ListOffsetsResponse_Partition{}
-	mi := &file_quorum_v1_log_proto_msgTypes[37]
+	mi := &file_quorum_v1_log_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4001,7 +4760,7 @@ func (x *ListOffsetsResponse_Partition) String() string {
 func (*ListOffsetsResponse_Partition) ProtoMessage() {}
 
 func (x *ListOffsetsResponse_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[37]
+	mi := &file_quorum_v1_log_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4014,7 +4773,7 @@ func (x *ListOffsetsResponse_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse_Partition.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse_Partition) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{16, 1}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{18, 1}
 }
 
 func (x *ListOffsetsResponse_Partition) GetPartition() uint32 {
@@ -4136,7 +4895,7 @@ type UploadSnapshotRequest_Header struct {
 
 func (x *UploadSnapshotRequest_Header) Reset() {
 	*x = UploadSnapshotRequest_Header{}
-	mi := &file_quorum_v1_log_proto_msgTypes[38]
+	mi := &file_quorum_v1_log_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4148,7 +4907,7 @@ func (x *UploadSnapshotRequest_Header) String() string {
 func (*UploadSnapshotRequest_Header) ProtoMessage() {}
 
 func (x *UploadSnapshotRequest_Header) ProtoReflect() protoreflect.Message {
-	mi := &file_quorum_v1_log_proto_msgTypes[38]
+	mi := &file_quorum_v1_log_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4161,7 +4920,7 @@ func (x *UploadSnapshotRequest_Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadSnapshotRequest_Header.ProtoReflect.Descriptor instead.
 func (*UploadSnapshotRequest_Header) Descriptor() ([]byte, []int) {
-	return file_quorum_v1_log_proto_rawDescGZIP(), []int{19, 0}
+	return file_quorum_v1_log_proto_rawDescGZIP(), []int{21, 0}
 }
 
 func (x *UploadSnapshotRequest_Header) GetTopic() string {
@@ -4299,7 +5058,7 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tH\x00R\x05value\x12#\n" +
 	"\fbinary_value\x18\x03 \x01(\fH\x00R\vbinaryValueB\f\n" +
 	"\n" +
-	"value_kind\"\xe4\x04\n" +
+	"value_kind\"\xa6\x05\n" +
 	"\rAppendRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\rH\x00R\tpartition\x88\x01\x01\x12+\n" +
@@ -4316,26 +5075,31 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	" \x01(\tR\tclusterId\x128\n" +
 	"\ftext_records\x18\v \x03(\v2\x15.quorum.v1.TextRecordR\vtextRecords\x12\x1e\n" +
 	"\btopic_id\x18\f \x01(\x04H\x04R\atopicId\x88\x01\x01\x12\x1b\n" +
-	"\tsame_keys\x18\r \x01(\bR\bsameKeysB\f\n" +
+	"\tsame_keys\x18\r \x01(\bR\bsameKeys\x12,\n" +
+	"\x0fpartition_count\x18\x0e \x01(\rH\x05R\x0epartitionCount\x88\x01\x01B\f\n" +
 	"\n" +
 	"_partitionB\x0f\n" +
 	"\r_leader_epochB\x12\n" +
 	"\x10_expected_offsetB\x0f\n" +
 	"\r_forwarded_byB\v\n" +
-	"\t_topic_id\"\xa5\x02\n" +
+	"\t_topic_idB\x12\n" +
+	"\x10_partition_count\"\xd6\x02\n" +
 	"\x0eAppendResponse\x12$\n" +
 	"\vbase_offset\x18\x01 \x01(\x03H\x00R\n" +
 	"baseOffset\x88\x01\x01\x12&\n" +
 	"\fleader_epoch\x18\x02 \x01(\x03H\x01R\vleaderEpoch\x88\x01\x01\x12 \n" +
 	"\tleader_id\x18\x03 \x01(\x05H\x02R\bleaderId\x88\x01\x01\x12\x1c\n" +
 	"\tduplicate\x18\x04 \x01(\bR\tduplicate\x12\x1e\n" +
-	"\btopic_id\x18\x05 \x01(\x04H\x03R\atopicId\x88\x01\x01\x12\x1d\n" +
-	"\awarning\x18\x0f \x01(\tH\x04R\awarning\x88\x01\x01B\x0e\n" +
+	"\btopic_id\x18\x05 \x01(\x04H\x03R\atopicId\x88\x01\x01\x12!\n" +
+	"\tpartition\x18\x06 \x01(\rH\x04R\tpartition\x88\x01\x01\x12\x1d\n" +
+	"\awarning\x18\x0f \x01(\tH\x05R\awarning\x88\x01\x01B\x0e\n" +
 	"\f_base_offsetB\x0f\n" +
 	"\r_leader_epochB\f\n" +
 	"\n" +
 	"_leader_idB\v\n" +
-	"\t_topic_idB\n" +
+	"\t_topic_idB\f\n" +
+	"\n" +
+	"_partitionB\n" +
 	"\n" +
 	"\b_warning\"\x87\x06\n" +
 	"\x12AppendBatchRequest\x12;\n" +
@@ -4508,7 +5272,75 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"_partition\x1a)\n" +
 	"\bProgress\x12\x1d\n" +
 	"\n" +
-	"open_tails\x18\x01 \x01(\rR\topenTails\"\x95\x06\n" +
+	"open_tails\x18\x01 \x01(\rR\topenTails\"\x97\x05\n" +
+	"\x0eConsumeRequest\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x12\x16\n" +
+	"\x06member\x18\x03 \x01(\tR\x06member\x12\x1c\n" +
+	"\bearliest\x18\x04 \x01(\bH\x00R\bearliest\x12\x18\n" +
+	"\x06latest\x18\x05 \x01(\bH\x00R\x06latest\x12#\n" +
+	"\ftimestamp_ms\x18\x06 \x01(\x03H\x00R\vtimestampMs\x12\x1f\n" +
+	"\vmax_records\x18\a \x01(\rR\n" +
+	"maxRecords\x12\x16\n" +
+	"\x06window\x18\b \x01(\rR\x06window\x12@\n" +
+	"\x0estore_interval\x18\t \x01(\v2\x19.google.protobuf.DurationR\rstoreInterval\x12\x17\n" +
+	"\aas_text\x18\n" +
+	" \x01(\bR\x06asText\x12\x1b\n" +
+	"\tuntil_end\x18\v \x01(\bR\buntilEnd\x12!\n" +
+	"\fresume_token\x18\f \x01(\tR\vresumeToken\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\r \x01(\tR\tclusterId\x12\x12\n" +
+	"\x04acks\x18\x0e \x03(\tR\x04acks\x12\x18\n" +
+	"\arunning\x18\x0f \x03(\tR\arunning\x129\n" +
+	"\x06failed\x18\x10 \x03(\v2!.quorum.v1.ConsumeRequest.FailureR\x06failed\x12\x1a\n" +
+	"\breturned\x18\x11 \x03(\tR\breturned\x12\x14\n" +
+	"\x05leave\x18\x12 \x01(\bR\x05leave\x12\x16\n" +
+	"\x06number\x18\x13 \x01(\x04R\x06number\x1a5\n" +
+	"\aFailure\x12\x10\n" +
+	"\x03ack\x18\x01 \x01(\tR\x03ack\x12\x18\n" +
+	"\amessage\x18\x02 \x01(\tR\amessageB\a\n" +
+	"\x05start\"\x91\t\n" +
+	"\x0fConsumeResponse\x12:\n" +
+	"\abatches\x18\x01 \x03(\v2 .quorum.v1.ConsumeResponse.BatchR\abatches\x126\n" +
+	"\x05lease\x18\x02 \x01(\v2 .quorum.v1.ConsumeResponse.LeaseR\x05lease\x12:\n" +
+	"\arevoked\x18\x03 \x03(\v2 .quorum.v1.ConsumeResponse.GrantR\arevoked\x124\n" +
+	"\x04lost\x18\x04 \x03(\v2 .quorum.v1.ConsumeResponse.GrantR\x04lost\x12>\n" +
+	"\bproblems\x18\x05 \x03(\v2\".quorum.v1.ConsumeResponse.ProblemR\bproblems\x12\x1a\n" +
+	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x12!\n" +
+	"\fresume_token\x18\a \x01(\tR\vresumeToken\x123\n" +
+	"\atimeout\x18\b \x01(\v2\x19.google.protobuf.DurationR\atimeout\x1a\xc3\x03\n" +
+	"\x05Batch\x12=\n" +
+	"\x0erecord_batches\x18\x01 \x03(\v2\x16.quorum.v1.RecordBatchR\rrecordBatches\x12$\n" +
+	"\vnext_offset\x18\x02 \x01(\x03H\x00R\n" +
+	"nextOffset\x88\x01\x01\x12*\n" +
+	"\x0ehigh_watermark\x18\x03 \x01(\x03H\x01R\rhighWatermark\x88\x01\x01\x128\n" +
+	"\ftext_records\x18\x04 \x03(\v2\x15.quorum.v1.TextRecordR\vtextRecords\x12!\n" +
+	"\tpartition\x18\x05 \x01(\rH\x02R\tpartition\x88\x01\x01\x12\x10\n" +
+	"\x03ack\x18\x06 \x01(\tR\x03ack\x12&\n" +
+	"\fleader_epoch\x18\a \x01(\x03H\x03R\vleaderEpoch\x88\x01\x01\x12\x19\n" +
+	"\x05token\x18\b \x01(\x03H\x04R\x05token\x88\x01\x01\x12\x1e\n" +
+	"\btopic_id\x18\t \x01(\x04H\x05R\atopicId\x88\x01\x01B\x0e\n" +
+	"\f_next_offsetB\x11\n" +
+	"\x0f_high_watermarkB\f\n" +
+	"\n" +
+	"_partitionB\x0f\n" +
+	"\r_leader_epochB\b\n" +
+	"\x06_tokenB\v\n" +
+	"\t_topic_id\x1aW\n" +
+	"\x05Lease\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x126\n" +
+	"\tvalid_for\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bvalidFor\x1a]\n" +
+	"\x05Grant\x12!\n" +
+	"\tpartition\x18\x01 \x01(\rH\x00R\tpartition\x88\x01\x01\x12\x19\n" +
+	"\x05token\x18\x02 \x01(\x03H\x01R\x05token\x88\x01\x01B\f\n" +
+	"\n" +
+	"_partitionB\b\n" +
+	"\x06_token\x1af\n" +
+	"\aProblem\x12!\n" +
+	"\tpartition\x18\x01 \x01(\rH\x00R\tpartition\x88\x01\x01\x12*\n" +
+	"\x06status\x18\x02 \x01(\v2\x12.google.rpc.StatusR\x06statusB\f\n" +
+	"\n" +
+	"_partition\"\x95\x06\n" +
 	"\vReadRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\rH\x01R\tpartition\x88\x01\x01\x12\x18\n" +
@@ -4721,14 +5553,15 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\x19SNAPSHOT_KIND_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17SNAPSHOT_KIND_COMPACTED\x10\x01\x12\x1a\n" +
 	"\x16SNAPSHOT_KIND_UPLOADED\x10\x02\x12\x1a\n" +
-	"\x16SNAPSHOT_KIND_RESTORED\x10\x032\xd7\x05\n" +
+	"\x16SNAPSHOT_KIND_RESTORED\x10\x032\x9d\x06\n" +
 	"\n" +
 	"LogService\x12=\n" +
 	"\x06Append\x12\x18.quorum.v1.AppendRequest\x1a\x19.quorum.v1.AppendResponse\x12L\n" +
 	"\vAppendBatch\x12\x1d.quorum.v1.AppendBatchRequest\x1a\x1e.quorum.v1.AppendBatchResponse\x12Q\n" +
 	"\fAppendStream\x12\x1d.quorum.v1.AppendBatchRequest\x1a\x1e.quorum.v1.AppendBatchResponse(\x010\x01\x129\n" +
 	"\x04Tail\x12\x16.quorum.v1.TailRequest\x1a\x17.quorum.v1.TailResponse0\x01\x12G\n" +
-	"\bTailMany\x12\x1a.quorum.v1.TailManyRequest\x1a\x1b.quorum.v1.TailManyResponse(\x010\x01\x127\n" +
+	"\bTailMany\x12\x1a.quorum.v1.TailManyRequest\x1a\x1b.quorum.v1.TailManyResponse(\x010\x01\x12D\n" +
+	"\aConsume\x12\x19.quorum.v1.ConsumeRequest\x1a\x1a.quorum.v1.ConsumeResponse(\x010\x01\x127\n" +
 	"\x04Read\x12\x16.quorum.v1.ReadRequest\x1a\x17.quorum.v1.ReadResponse\x124\n" +
 	"\x03Get\x12\x15.quorum.v1.GetRequest\x1a\x16.quorum.v1.GetResponse\x12L\n" +
 	"\vListOffsets\x12\x1d.quorum.v1.ListOffsetsRequest\x1a\x1e.quorum.v1.ListOffsetsResponse\x12O\n" +
@@ -4750,7 +5583,7 @@ func file_quorum_v1_log_proto_rawDescGZIP() []byte {
 }
 
 var file_quorum_v1_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorum_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_quorum_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_quorum_v1_log_proto_goTypes = []any{
 	(SnapshotKind)(0),                     // 0: quorum.v1.SnapshotKind
 	(*ProducerStamp)(nil),                 // 1: quorum.v1.ProducerStamp
@@ -4764,123 +5597,144 @@ var file_quorum_v1_log_proto_goTypes = []any{
 	(*TailResponse)(nil),                  // 9: quorum.v1.TailResponse
 	(*TailManyRequest)(nil),               // 10: quorum.v1.TailManyRequest
 	(*TailManyResponse)(nil),              // 11: quorum.v1.TailManyResponse
-	(*ReadRequest)(nil),                   // 12: quorum.v1.ReadRequest
-	(*ReadResponse)(nil),                  // 13: quorum.v1.ReadResponse
-	(*GetRequest)(nil),                    // 14: quorum.v1.GetRequest
-	(*GetResponse)(nil),                   // 15: quorum.v1.GetResponse
-	(*ListOffsetsRequest)(nil),            // 16: quorum.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),           // 17: quorum.v1.ListOffsetsResponse
-	(*InitProducerRequest)(nil),           // 18: quorum.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),          // 19: quorum.v1.InitProducerResponse
-	(*UploadSnapshotRequest)(nil),         // 20: quorum.v1.UploadSnapshotRequest
-	(*UploadSnapshotResponse)(nil),        // 21: quorum.v1.UploadSnapshotResponse
-	(*AppendBatchRequest_Topic)(nil),      // 22: quorum.v1.AppendBatchRequest.Topic
-	(*AppendBatchRequest_Partition)(nil),  // 23: quorum.v1.AppendBatchRequest.Partition
-	(*AppendBatchResponse_Topic)(nil),     // 24: quorum.v1.AppendBatchResponse.Topic
-	(*AppendBatchResponse_Partition)(nil), // 25: quorum.v1.AppendBatchResponse.Partition
-	(*AppendBatchResponse_Committed)(nil), // 26: quorum.v1.AppendBatchResponse.Committed
-	(*TailResponse_Records)(nil),          // 27: quorum.v1.TailResponse.Records
-	(*TailResponse_TextRecords)(nil),      // 28: quorum.v1.TailResponse.TextRecords
-	(*TailResponse_Progress)(nil),         // 29: quorum.v1.TailResponse.Progress
-	(*TailResponse_Reset)(nil),            // 30: quorum.v1.TailResponse.Reset
-	(*TailResponse_SnapshotPiece)(nil),    // 31: quorum.v1.TailResponse.SnapshotPiece
-	(*TailResponse_SnapshotEnd)(nil),      // 32: quorum.v1.TailResponse.SnapshotEnd
-	(*TailManyRequest_Add)(nil),           // 33: quorum.v1.TailManyRequest.Add
-	(*TailManyResponse_Entry)(nil),        // 34: quorum.v1.TailManyResponse.Entry
-	(*TailManyResponse_Progress)(nil),     // 35: quorum.v1.TailManyResponse.Progress
-	(*ListOffsetsRequest_Topic)(nil),      // 36: quorum.v1.ListOffsetsRequest.Topic
-	(*ListOffsetsResponse_Topic)(nil),     // 37: quorum.v1.ListOffsetsResponse.Topic
-	(*ListOffsetsResponse_Partition)(nil), // 38: quorum.v1.ListOffsetsResponse.Partition
-	(*UploadSnapshotRequest_Header)(nil),  // 39: quorum.v1.UploadSnapshotRequest.Header
-	(*Record)(nil),                        // 40: quorum.v1.Record
-	(*durationpb.Duration)(nil),           // 41: google.protobuf.Duration
-	(*RecordBatch)(nil),                   // 42: quorum.v1.RecordBatch
-	(*status.Status)(nil),                 // 43: google.rpc.Status
-	(*errdetails.ErrorInfo)(nil),          // 44: google.rpc.ErrorInfo
-	(*SnapshotId)(nil),                    // 45: quorum.v1.SnapshotId
-	(*timestamppb.Timestamp)(nil),         // 46: google.protobuf.Timestamp
+	(*ConsumeRequest)(nil),                // 12: quorum.v1.ConsumeRequest
+	(*ConsumeResponse)(nil),               // 13: quorum.v1.ConsumeResponse
+	(*ReadRequest)(nil),                   // 14: quorum.v1.ReadRequest
+	(*ReadResponse)(nil),                  // 15: quorum.v1.ReadResponse
+	(*GetRequest)(nil),                    // 16: quorum.v1.GetRequest
+	(*GetResponse)(nil),                   // 17: quorum.v1.GetResponse
+	(*ListOffsetsRequest)(nil),            // 18: quorum.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),           // 19: quorum.v1.ListOffsetsResponse
+	(*InitProducerRequest)(nil),           // 20: quorum.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),          // 21: quorum.v1.InitProducerResponse
+	(*UploadSnapshotRequest)(nil),         // 22: quorum.v1.UploadSnapshotRequest
+	(*UploadSnapshotResponse)(nil),        // 23: quorum.v1.UploadSnapshotResponse
+	(*AppendBatchRequest_Topic)(nil),      // 24: quorum.v1.AppendBatchRequest.Topic
+	(*AppendBatchRequest_Partition)(nil),  // 25: quorum.v1.AppendBatchRequest.Partition
+	(*AppendBatchResponse_Topic)(nil),     // 26: quorum.v1.AppendBatchResponse.Topic
+	(*AppendBatchResponse_Partition)(nil), // 27: quorum.v1.AppendBatchResponse.Partition
+	(*AppendBatchResponse_Committed)(nil), // 28: quorum.v1.AppendBatchResponse.Committed
+	(*TailResponse_Records)(nil),          // 29: quorum.v1.TailResponse.Records
+	(*TailResponse_TextRecords)(nil),      // 30: quorum.v1.TailResponse.TextRecords
+	(*TailResponse_Progress)(nil),         // 31: quorum.v1.TailResponse.Progress
+	(*TailResponse_Reset)(nil),            // 32: quorum.v1.TailResponse.Reset
+	(*TailResponse_SnapshotPiece)(nil),    // 33: quorum.v1.TailResponse.SnapshotPiece
+	(*TailResponse_SnapshotEnd)(nil),      // 34: quorum.v1.TailResponse.SnapshotEnd
+	(*TailManyRequest_Add)(nil),           // 35: quorum.v1.TailManyRequest.Add
+	(*TailManyResponse_Entry)(nil),        // 36: quorum.v1.TailManyResponse.Entry
+	(*TailManyResponse_Progress)(nil),     // 37: quorum.v1.TailManyResponse.Progress
+	(*ConsumeRequest_Failure)(nil),        // 38: quorum.v1.ConsumeRequest.Failure
+	(*ConsumeResponse_Batch)(nil),         // 39: quorum.v1.ConsumeResponse.Batch
+	(*ConsumeResponse_Lease)(nil),         // 40: quorum.v1.ConsumeResponse.Lease
+	(*ConsumeResponse_Grant)(nil),         // 41: quorum.v1.ConsumeResponse.Grant
+	(*ConsumeResponse_Problem)(nil),       // 42: quorum.v1.ConsumeResponse.Problem
+	(*ListOffsetsRequest_Topic)(nil),      // 43: quorum.v1.ListOffsetsRequest.Topic
+	(*ListOffsetsResponse_Topic)(nil),     // 44: quorum.v1.ListOffsetsResponse.Topic
+	(*ListOffsetsResponse_Partition)(nil), // 45: quorum.v1.ListOffsetsResponse.Partition
+	(*UploadSnapshotRequest_Header)(nil),  // 46: quorum.v1.UploadSnapshotRequest.Header
+	(*Record)(nil),                        // 47: quorum.v1.Record
+	(*durationpb.Duration)(nil),           // 48: google.protobuf.Duration
+	(*RecordBatch)(nil),                   // 49: quorum.v1.RecordBatch
+	(*status.Status)(nil),                 // 50: google.rpc.Status
+	(*errdetails.ErrorInfo)(nil),          // 51: google.rpc.ErrorInfo
+	(*SnapshotId)(nil),                    // 52: quorum.v1.SnapshotId
+	(*timestamppb.Timestamp)(nil),         // 53: google.protobuf.Timestamp
 }
 var file_quorum_v1_log_proto_depIdxs = []int32{
 	3,  // 0: quorum.v1.TextRecord.headers:type_name -> quorum.v1.TextHeader
-	40, // 1: quorum.v1.AppendRequest.records:type_name -> quorum.v1.Record
+	47, // 1: quorum.v1.AppendRequest.records:type_name -> quorum.v1.Record
 	1,  // 2: quorum.v1.AppendRequest.producer:type_name -> quorum.v1.ProducerStamp
-	41, // 3: quorum.v1.AppendRequest.timeout:type_name -> google.protobuf.Duration
+	48, // 3: quorum.v1.AppendRequest.timeout:type_name -> google.protobuf.Duration
 	2,  // 4: quorum.v1.AppendRequest.text_records:type_name -> quorum.v1.TextRecord
-	22, // 5: quorum.v1.AppendBatchRequest.topics:type_name -> quorum.v1.AppendBatchRequest.Topic
-	41, // 6: quorum.v1.AppendBatchRequest.timeout:type_name -> google.protobuf.Duration
-	24, // 7: quorum.v1.AppendBatchResponse.topics:type_name -> quorum.v1.AppendBatchResponse.Topic
-	41, // 8: quorum.v1.TailRequest.progress_interval:type_name -> google.protobuf.Duration
-	27, // 9: quorum.v1.TailResponse.records:type_name -> quorum.v1.TailResponse.Records
-	29, // 10: quorum.v1.TailResponse.progress:type_name -> quorum.v1.TailResponse.Progress
-	30, // 11: quorum.v1.TailResponse.reset:type_name -> quorum.v1.TailResponse.Reset
-	28, // 12: quorum.v1.TailResponse.text_records:type_name -> quorum.v1.TailResponse.TextRecords
-	31, // 13: quorum.v1.TailResponse.snapshot_piece:type_name -> quorum.v1.TailResponse.SnapshotPiece
-	32, // 14: quorum.v1.TailResponse.snapshot_end:type_name -> quorum.v1.TailResponse.SnapshotEnd
-	33, // 15: quorum.v1.TailManyRequest.add:type_name -> quorum.v1.TailManyRequest.Add
-	41, // 16: quorum.v1.TailManyRequest.progress_interval:type_name -> google.protobuf.Duration
-	34, // 17: quorum.v1.TailManyResponse.entries:type_name -> quorum.v1.TailManyResponse.Entry
-	35, // 18: quorum.v1.TailManyResponse.progress:type_name -> quorum.v1.TailManyResponse.Progress
-	41, // 19: quorum.v1.ReadRequest.timeout:type_name -> google.protobuf.Duration
-	42, // 20: quorum.v1.ReadResponse.batches:type_name -> quorum.v1.RecordBatch
-	2,  // 21: quorum.v1.ReadResponse.text_records:type_name -> quorum.v1.TextRecord
-	41, // 22: quorum.v1.ReadResponse.as_of:type_name -> google.protobuf.Duration
-	30, // 23: quorum.v1.ReadResponse.snapshot_begin:type_name -> quorum.v1.TailResponse.Reset
-	41, // 24: quorum.v1.GetRequest.timeout:type_name -> google.protobuf.Duration
-	2,  // 25: quorum.v1.GetResponse.record:type_name -> quorum.v1.TextRecord
-	36, // 26: quorum.v1.ListOffsetsRequest.topics:type_name -> quorum.v1.ListOffsetsRequest.Topic
-	37, // 27: quorum.v1.ListOffsetsResponse.topics:type_name -> quorum.v1.ListOffsetsResponse.Topic
-	41, // 28: quorum.v1.InitProducerRequest.timeout:type_name -> google.protobuf.Duration
-	41, // 29: quorum.v1.InitProducerResponse.expiry:type_name -> google.protobuf.Duration
-	39, // 30: quorum.v1.UploadSnapshotRequest.header:type_name -> quorum.v1.UploadSnapshotRequest.Header
-	23, // 31: quorum.v1.AppendBatchRequest.Topic.partitions:type_name -> quorum.v1.AppendBatchRequest.Partition
-	40, // 32: quorum.v1.AppendBatchRequest.Partition.records:type_name -> quorum.v1.Record
-	1,  // 33: quorum.v1.AppendBatchRequest.Partition.producer:type_name -> quorum.v1.ProducerStamp
-	2,  // 34: quorum.v1.AppendBatchRequest.Partition.text_records:type_name -> quorum.v1.TextRecord
-	25, // 35: quorum.v1.AppendBatchResponse.Topic.partitions:type_name -> quorum.v1.AppendBatchResponse.Partition
-	26, // 36: quorum.v1.AppendBatchResponse.Partition.committed:type_name -> quorum.v1.AppendBatchResponse.Committed
-	43, // 37: quorum.v1.AppendBatchResponse.Partition.refused:type_name -> google.rpc.Status
-	43, // 38: quorum.v1.AppendBatchResponse.Partition.unknown:type_name -> google.rpc.Status
-	42, // 39: quorum.v1.TailResponse.Records.batches:type_name -> quorum.v1.RecordBatch
-	2,  // 40: quorum.v1.TailResponse.TextRecords.records:type_name -> quorum.v1.TextRecord
-	44, // 41: quorum.v1.TailResponse.Progress.stalled:type_name -> google.rpc.ErrorInfo
-	41, // 42: quorum.v1.TailResponse.Progress.as_of:type_name -> google.protobuf.Duration
-	45, // 43: quorum.v1.TailResponse.Reset.snapshot:type_name -> quorum.v1.SnapshotId
-	0,  // 44: quorum.v1.TailResponse.Reset.kind:type_name -> quorum.v1.SnapshotKind
-	8,  // 45: quorum.v1.TailManyRequest.Add.tail:type_name -> quorum.v1.TailRequest
-	9,  // 46: quorum.v1.TailManyResponse.Entry.response:type_name -> quorum.v1.TailResponse
-	43, // 47: quorum.v1.TailManyResponse.Entry.end:type_name -> google.rpc.Status
-	43, // 48: quorum.v1.ListOffsetsResponse.Topic.error:type_name -> google.rpc.Status
-	38, // 49: quorum.v1.ListOffsetsResponse.Topic.partitions:type_name -> quorum.v1.ListOffsetsResponse.Partition
-	43, // 50: quorum.v1.ListOffsetsResponse.Partition.error:type_name -> google.rpc.Status
-	41, // 51: quorum.v1.ListOffsetsResponse.Partition.as_of:type_name -> google.protobuf.Duration
-	46, // 52: quorum.v1.ListOffsetsResponse.Partition.complete_since:type_name -> google.protobuf.Timestamp
-	1,  // 53: quorum.v1.UploadSnapshotRequest.Header.producer:type_name -> quorum.v1.ProducerStamp
-	41, // 54: quorum.v1.UploadSnapshotRequest.Header.timeout:type_name -> google.protobuf.Duration
-	4,  // 55: quorum.v1.LogService.Append:input_type -> quorum.v1.AppendRequest
-	6,  // 56: quorum.v1.LogService.AppendBatch:input_type -> quorum.v1.AppendBatchRequest
-	6,  // 57: quorum.v1.LogService.AppendStream:input_type -> quorum.v1.AppendBatchRequest
-	8,  // 58: quorum.v1.LogService.Tail:input_type -> quorum.v1.TailRequest
-	10, // 59: quorum.v1.LogService.TailMany:input_type -> quorum.v1.TailManyRequest
-	12, // 60: quorum.v1.LogService.Read:input_type -> quorum.v1.ReadRequest
-	14, // 61: quorum.v1.LogService.Get:input_type -> quorum.v1.GetRequest
-	16, // 62: quorum.v1.LogService.ListOffsets:input_type -> quorum.v1.ListOffsetsRequest
-	18, // 63: quorum.v1.LogService.InitProducer:input_type -> quorum.v1.InitProducerRequest
-	20, // 64: quorum.v1.LogService.UploadSnapshot:input_type -> quorum.v1.UploadSnapshotRequest
-	5,  // 65: quorum.v1.LogService.Append:output_type -> quorum.v1.AppendResponse
-	7,  // 66: quorum.v1.LogService.AppendBatch:output_type -> quorum.v1.AppendBatchResponse
-	7,  // 67: quorum.v1.LogService.AppendStream:output_type -> quorum.v1.AppendBatchResponse
-	9,  // 68: quorum.v1.LogService.Tail:output_type -> quorum.v1.TailResponse
-	11, // 69: quorum.v1.LogService.TailMany:output_type -> quorum.v1.TailManyResponse
-	13, // 70: quorum.v1.LogService.Read:output_type -> quorum.v1.ReadResponse
-	15, // 71: quorum.v1.LogService.Get:output_type -> quorum.v1.GetResponse
-	17, // 72: quorum.v1.LogService.ListOffsets:output_type -> quorum.v1.ListOffsetsResponse
-	19, // 73: quorum.v1.LogService.InitProducer:output_type -> quorum.v1.InitProducerResponse
-	21, // 74: quorum.v1.LogService.UploadSnapshot:output_type -> quorum.v1.UploadSnapshotResponse
-	65, // [65:75] is the sub-list for method output_type
-	55, // [55:65] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	24, // 5: quorum.v1.AppendBatchRequest.topics:type_name -> quorum.v1.AppendBatchRequest.Topic
+	48, // 6: quorum.v1.AppendBatchRequest.timeout:type_name -> google.protobuf.Duration
+	26, // 7: quorum.v1.AppendBatchResponse.topics:type_name -> quorum.v1.AppendBatchResponse.Topic
+	48, // 8: quorum.v1.TailRequest.progress_interval:type_name -> google.protobuf.Duration
+	29, // 9: quorum.v1.TailResponse.records:type_name -> quorum.v1.TailResponse.Records
+	31, // 10: quorum.v1.TailResponse.progress:type_name -> quorum.v1.TailResponse.Progress
+	32, // 11: quorum.v1.TailResponse.reset:type_name -> quorum.v1.TailResponse.Reset
+	30, // 12: quorum.v1.TailResponse.text_records:type_name -> quorum.v1.TailResponse.TextRecords
+	33, // 13: quorum.v1.TailResponse.snapshot_piece:type_name -> quorum.v1.TailResponse.SnapshotPiece
+	34, // 14: quorum.v1.TailResponse.snapshot_end:type_name -> quorum.v1.TailResponse.SnapshotEnd
+	35, // 15: quorum.v1.TailManyRequest.add:type_name -> quorum.v1.TailManyRequest.Add
+	48, // 16: quorum.v1.TailManyRequest.progress_interval:type_name -> google.protobuf.Duration
+	36, // 17: quorum.v1.TailManyResponse.entries:type_name -> quorum.v1.TailManyResponse.Entry
+	37, // 18: quorum.v1.TailManyResponse.progress:type_name -> quorum.v1.TailManyResponse.Progress
+	48, // 19: quorum.v1.ConsumeRequest.store_interval:type_name -> google.protobuf.Duration
+	38, // 20: quorum.v1.ConsumeRequest.failed:type_name -> quorum.v1.ConsumeRequest.Failure
+	39, // 21: quorum.v1.ConsumeResponse.batches:type_name -> quorum.v1.ConsumeResponse.Batch
+	40, // 22: quorum.v1.ConsumeResponse.lease:type_name -> quorum.v1.ConsumeResponse.Lease
+	41, // 23: quorum.v1.ConsumeResponse.revoked:type_name -> quorum.v1.ConsumeResponse.Grant
+	41, // 24: quorum.v1.ConsumeResponse.lost:type_name -> quorum.v1.ConsumeResponse.Grant
+	42, // 25: quorum.v1.ConsumeResponse.problems:type_name -> quorum.v1.ConsumeResponse.Problem
+	48, // 26: quorum.v1.ConsumeResponse.timeout:type_name -> google.protobuf.Duration
+	48, // 27: quorum.v1.ReadRequest.timeout:type_name -> google.protobuf.Duration
+	49, // 28: quorum.v1.ReadResponse.batches:type_name -> quorum.v1.RecordBatch
+	2,  // 29: quorum.v1.ReadResponse.text_records:type_name -> quorum.v1.TextRecord
+	48, // 30: quorum.v1.ReadResponse.as_of:type_name -> google.protobuf.Duration
+	32, // 31: quorum.v1.ReadResponse.snapshot_begin:type_name -> quorum.v1.TailResponse.Reset
+	48, // 32: quorum.v1.GetRequest.timeout:type_name -> google.protobuf.Duration
+	2,  // 33: quorum.v1.GetResponse.record:type_name -> quorum.v1.TextRecord
+	43, // 34: quorum.v1.ListOffsetsRequest.topics:type_name -> quorum.v1.ListOffsetsRequest.Topic
+	44, // 35: quorum.v1.ListOffsetsResponse.topics:type_name -> quorum.v1.ListOffsetsResponse.Topic
+	48, // 36: quorum.v1.InitProducerRequest.timeout:type_name -> google.protobuf.Duration
+	48, // 37: quorum.v1.InitProducerResponse.expiry:type_name -> google.protobuf.Duration
+	46, // 38: quorum.v1.UploadSnapshotRequest.header:type_name -> quorum.v1.UploadSnapshotRequest.Header
+	25, // 39: quorum.v1.AppendBatchRequest.Topic.partitions:type_name -> quorum.v1.AppendBatchRequest.Partition
+	47, // 40: quorum.v1.AppendBatchRequest.Partition.records:type_name -> quorum.v1.Record
+	1,  // 41: quorum.v1.AppendBatchRequest.Partition.producer:type_name -> quorum.v1.ProducerStamp
+	2,  // 42: quorum.v1.AppendBatchRequest.Partition.text_records:type_name -> quorum.v1.TextRecord
+	27, // 43: quorum.v1.AppendBatchResponse.Topic.partitions:type_name -> quorum.v1.AppendBatchResponse.Partition
+	28, // 44: quorum.v1.AppendBatchResponse.Partition.committed:type_name -> quorum.v1.AppendBatchResponse.Committed
+	50, // 45: quorum.v1.AppendBatchResponse.Partition.refused:type_name -> google.rpc.Status
+	50, // 46: quorum.v1.AppendBatchResponse.Partition.unknown:type_name -> google.rpc.Status
+	49, // 47: quorum.v1.TailResponse.Records.batches:type_name -> quorum.v1.RecordBatch
+	2,  // 48: quorum.v1.TailResponse.TextRecords.records:type_name -> quorum.v1.TextRecord
+	51, // 49: quorum.v1.TailResponse.Progress.stalled:type_name -> google.rpc.ErrorInfo
+	48, // 50: quorum.v1.TailResponse.Progress.as_of:type_name -> google.protobuf.Duration
+	52, // 51: quorum.v1.TailResponse.Reset.snapshot:type_name -> quorum.v1.SnapshotId
+	0,  // 52: quorum.v1.TailResponse.Reset.kind:type_name -> quorum.v1.SnapshotKind
+	8,  // 53: quorum.v1.TailManyRequest.Add.tail:type_name -> quorum.v1.TailRequest
+	9,  // 54: quorum.v1.TailManyResponse.Entry.response:type_name -> quorum.v1.TailResponse
+	50, // 55: quorum.v1.TailManyResponse.Entry.end:type_name -> google.rpc.Status
+	49, // 56: quorum.v1.ConsumeResponse.Batch.record_batches:type_name -> quorum.v1.RecordBatch
+	2,  // 57: quorum.v1.ConsumeResponse.Batch.text_records:type_name -> quorum.v1.TextRecord
+	48, // 58: quorum.v1.ConsumeResponse.Lease.valid_for:type_name -> google.protobuf.Duration
+	50, // 59: quorum.v1.ConsumeResponse.Problem.status:type_name -> google.rpc.Status
+	50, // 60: quorum.v1.ListOffsetsResponse.Topic.error:type_name -> google.rpc.Status
+	45, // 61: quorum.v1.ListOffsetsResponse.Topic.partitions:type_name -> quorum.v1.ListOffsetsResponse.Partition
+	50, // 62: quorum.v1.ListOffsetsResponse.Partition.error:type_name -> google.rpc.Status
+	48, // 63: quorum.v1.ListOffsetsResponse.Partition.as_of:type_name -> google.protobuf.Duration
+	53, // 64: quorum.v1.ListOffsetsResponse.Partition.complete_since:type_name -> google.protobuf.Timestamp
+	1,  // 65: quorum.v1.UploadSnapshotRequest.Header.producer:type_name -> quorum.v1.ProducerStamp
+	48, // 66: quorum.v1.UploadSnapshotRequest.Header.timeout:type_name -> google.protobuf.Duration
+	4,  // 67: quorum.v1.LogService.Append:input_type -> quorum.v1.AppendRequest
+	6,  // 68: quorum.v1.LogService.AppendBatch:input_type -> quorum.v1.AppendBatchRequest
+	6,  // 69: quorum.v1.LogService.AppendStream:input_type -> quorum.v1.AppendBatchRequest
+	8,  // 70: quorum.v1.LogService.Tail:input_type -> quorum.v1.TailRequest
+	10, // 71: quorum.v1.LogService.TailMany:input_type -> quorum.v1.TailManyRequest
+	12, // 72: quorum.v1.LogService.Consume:input_type -> quorum.v1.ConsumeRequest
+	14, // 73: quorum.v1.LogService.Read:input_type -> quorum.v1.ReadRequest
+	16, // 74: quorum.v1.LogService.Get:input_type -> quorum.v1.GetRequest
+	18, // 75: quorum.v1.LogService.ListOffsets:input_type -> quorum.v1.ListOffsetsRequest
+	20, // 76: quorum.v1.LogService.InitProducer:input_type -> quorum.v1.InitProducerRequest
+	22, // 77: quorum.v1.LogService.UploadSnapshot:input_type -> quorum.v1.UploadSnapshotRequest
+	5,  // 78: quorum.v1.LogService.Append:output_type -> quorum.v1.AppendResponse
+	7,  // 79: quorum.v1.LogService.AppendBatch:output_type -> quorum.v1.AppendBatchResponse
+	7,  // 80: quorum.v1.LogService.AppendStream:output_type -> quorum.v1.AppendBatchResponse
+	9,  // 81: quorum.v1.LogService.Tail:output_type -> quorum.v1.TailResponse
+	11, // 82: quorum.v1.LogService.TailMany:output_type -> quorum.v1.TailManyResponse
+	13, // 83: quorum.v1.LogService.Consume:output_type -> quorum.v1.ConsumeResponse
+	15, // 84: quorum.v1.LogService.Read:output_type -> quorum.v1.ReadResponse
+	17, // 85: quorum.v1.LogService.Get:output_type -> quorum.v1.GetResponse
+	19, // 86: quorum.v1.LogService.ListOffsets:output_type -> quorum.v1.ListOffsetsResponse
+	21, // 87: quorum.v1.LogService.InitProducer:output_type -> quorum.v1.InitProducerResponse
+	23, // 88: quorum.v1.LogService.UploadSnapshot:output_type -> quorum.v1.UploadSnapshotResponse
+	78, // [78:89] is the sub-list for method output_type
+	67, // [67:78] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_log_proto_init() }
@@ -4923,53 +5777,61 @@ func file_quorum_v1_log_proto_init() {
 		(*TailResponse_SnapshotEnd_)(nil),
 	}
 	file_quorum_v1_log_proto_msgTypes[11].OneofWrappers = []any{
+		(*ConsumeRequest_Earliest)(nil),
+		(*ConsumeRequest_Latest)(nil),
+		(*ConsumeRequest_TimestampMs)(nil),
+	}
+	file_quorum_v1_log_proto_msgTypes[13].OneofWrappers = []any{
 		(*ReadRequest_Offset)(nil),
 		(*ReadRequest_Earliest)(nil),
 		(*ReadRequest_ResumeToken)(nil),
 	}
-	file_quorum_v1_log_proto_msgTypes[12].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[13].OneofWrappers = []any{
+	file_quorum_v1_log_proto_msgTypes[14].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[15].OneofWrappers = []any{
 		(*GetRequest_Key)(nil),
 		(*GetRequest_BinaryKey)(nil),
 		(*GetRequest_Partition)(nil),
 		(*GetRequest_PartitionCount)(nil),
 	}
-	file_quorum_v1_log_proto_msgTypes[14].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[15].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[16].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[17].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[18].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[19].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[20].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[21].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[22].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[24].OneofWrappers = []any{
+	file_quorum_v1_log_proto_msgTypes[23].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[24].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[26].OneofWrappers = []any{
 		(*AppendBatchResponse_Partition_Committed)(nil),
 		(*AppendBatchResponse_Partition_Refused)(nil),
 		(*AppendBatchResponse_Partition_Unknown)(nil),
 	}
-	file_quorum_v1_log_proto_msgTypes[25].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[26].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[27].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[28].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[29].OneofWrappers = []any{
+	file_quorum_v1_log_proto_msgTypes[29].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[30].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[31].OneofWrappers = []any{
 		(*TailResponse_Reset_Snapshot)(nil),
 		(*TailResponse_Reset_StartOffset)(nil),
 	}
-	file_quorum_v1_log_proto_msgTypes[31].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[33].OneofWrappers = []any{
+	file_quorum_v1_log_proto_msgTypes[33].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[35].OneofWrappers = []any{
 		(*TailManyResponse_Entry_Response)(nil),
 		(*TailManyResponse_Entry_End)(nil),
 	}
-	file_quorum_v1_log_proto_msgTypes[35].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[36].OneofWrappers = []any{}
-	file_quorum_v1_log_proto_msgTypes[37].OneofWrappers = []any{}
 	file_quorum_v1_log_proto_msgTypes[38].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[40].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[41].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[42].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[43].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[44].OneofWrappers = []any{}
+	file_quorum_v1_log_proto_msgTypes[45].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorum_v1_log_proto_rawDesc), len(file_quorum_v1_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   39,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

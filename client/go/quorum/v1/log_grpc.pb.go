@@ -28,6 +28,7 @@ const (
 	LogService_AppendStream_FullMethodName   = "/quorum.v1.LogService/AppendStream"
 	LogService_Tail_FullMethodName           = "/quorum.v1.LogService/Tail"
 	LogService_TailMany_FullMethodName       = "/quorum.v1.LogService/TailMany"
+	LogService_Consume_FullMethodName        = "/quorum.v1.LogService/Consume"
 	LogService_Read_FullMethodName           = "/quorum.v1.LogService/Read"
 	LogService_Get_FullMethodName            = "/quorum.v1.LogService/Get"
 	LogService_ListOffsets_FullMethodName    = "/quorum.v1.LogService/ListOffsets"
@@ -112,6 +113,32 @@ type LogServiceClient interface {
 	// stream has 20,000 tails. Errors of the stream: INVALID_REQUEST (a wrong field outside of
 	// `tail`), ACCESS_DENIED (no right to read any topic), THROTTLED, SHUTTING_DOWN.
 	TailMany(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[TailManyRequest, TailManyResponse], error)
+	// Reads a topic as a member of a consumer group, from where the group has stopped. The members
+	// share the partitions. Each record is handled at least once, and in order within its partition.
+	// The node joins the group, loads and stores positions, and cuts batches. A worker does this:
+	//
+	// 1. Open the stream without a deadline, send `topic` and `group`, and keep the sending side
+	//    open.
+	// 2. Handle each batch, and then send its `ack` in `acks`. If that fails, send it in `failed`.
+	// 3. Open a new stream at another node after 3 s without a response, and after each end that
+	//    allows a retry (docs/errors.md, "When to retry"). Repeat the first request, with the last
+	//    `resume_token` and the last `acks`. The member then keeps its partitions.
+	// 4. Answer each batch within the group's `lead.timeout.ms`, or send `running` meanwhile.
+	//    Otherwise the partitions move to other members.
+	//
+	// A paused worker may finish its batch after its successor has begun. Its ack is then refused.
+	// To refuse its effect too, check the batch's fencing token there. A worker that can cancel its
+	// handlers may use `number` and `lease` instead.
+	//
+	// The caller needs `read` on the topic, and `read` and `fence` on the group. A debt of the read
+	// quota delays batches. The stream ends with OK only after `leave` or `until_end`, or when the
+	// client closes its side. No message is larger than 4 MiB, unless a single record nearly is.
+	//
+	// Errors: those of LeadService.Lead for the group's topic, UNKNOWN_TOPIC_OR_PARTITION for both
+	// topics, and INVALID_REQUEST if a topic has settings that do not fit. The stream also ends, with
+	// an error that allows a retry, when the group's coordinator changes. The trouble of a single
+	// partition is a `problem`, and does not end the stream.
+	Consume(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ConsumeRequest, ConsumeResponse], error)
 	// Returns committed records of one partition, as many as fit into one answer. The call does not
 	// wait for new records. No answer is larger than 4 MiB, unless a single record is.
 	//
@@ -237,6 +264,19 @@ func (c *logServiceClient) TailMany(ctx context.Context, opts ...grpc.CallOption
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type LogService_TailManyClient = grpc.BidiStreamingClient[TailManyRequest, TailManyResponse]
 
+func (c *logServiceClient) Consume(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ConsumeRequest, ConsumeResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &LogService_ServiceDesc.Streams[3], LogService_Consume_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ConsumeRequest, ConsumeResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LogService_ConsumeClient = grpc.BidiStreamingClient[ConsumeRequest, ConsumeResponse]
+
 func (c *logServiceClient) Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (*ReadResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReadResponse)
@@ -279,7 +319,7 @@ func (c *logServiceClient) InitProducer(ctx context.Context, in *InitProducerReq
 
 func (c *logServiceClient) UploadSnapshot(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[UploadSnapshotRequest, UploadSnapshotResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &LogService_ServiceDesc.Streams[3], LogService_UploadSnapshot_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &LogService_ServiceDesc.Streams[4], LogService_UploadSnapshot_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -367,6 +407,32 @@ type LogServiceServer interface {
 	// stream has 20,000 tails. Errors of the stream: INVALID_REQUEST (a wrong field outside of
 	// `tail`), ACCESS_DENIED (no right to read any topic), THROTTLED, SHUTTING_DOWN.
 	TailMany(grpc.BidiStreamingServer[TailManyRequest, TailManyResponse]) error
+	// Reads a topic as a member of a consumer group, from where the group has stopped. The members
+	// share the partitions. Each record is handled at least once, and in order within its partition.
+	// The node joins the group, loads and stores positions, and cuts batches. A worker does this:
+	//
+	// 1. Open the stream without a deadline, send `topic` and `group`, and keep the sending side
+	//    open.
+	// 2. Handle each batch, and then send its `ack` in `acks`. If that fails, send it in `failed`.
+	// 3. Open a new stream at another node after 3 s without a response, and after each end that
+	//    allows a retry (docs/errors.md, "When to retry"). Repeat the first request, with the last
+	//    `resume_token` and the last `acks`. The member then keeps its partitions.
+	// 4. Answer each batch within the group's `lead.timeout.ms`, or send `running` meanwhile.
+	//    Otherwise the partitions move to other members.
+	//
+	// A paused worker may finish its batch after its successor has begun. Its ack is then refused.
+	// To refuse its effect too, check the batch's fencing token there. A worker that can cancel its
+	// handlers may use `number` and `lease` instead.
+	//
+	// The caller needs `read` on the topic, and `read` and `fence` on the group. A debt of the read
+	// quota delays batches. The stream ends with OK only after `leave` or `until_end`, or when the
+	// client closes its side. No message is larger than 4 MiB, unless a single record nearly is.
+	//
+	// Errors: those of LeadService.Lead for the group's topic, UNKNOWN_TOPIC_OR_PARTITION for both
+	// topics, and INVALID_REQUEST if a topic has settings that do not fit. The stream also ends, with
+	// an error that allows a retry, when the group's coordinator changes. The trouble of a single
+	// partition is a `problem`, and does not end the stream.
+	Consume(grpc.BidiStreamingServer[ConsumeRequest, ConsumeResponse]) error
 	// Returns committed records of one partition, as many as fit into one answer. The call does not
 	// wait for new records. No answer is larger than 4 MiB, unless a single record is.
 	//
@@ -441,6 +507,9 @@ func (UnimplementedLogServiceServer) Tail(*TailRequest, grpc.ServerStreamingServ
 }
 func (UnimplementedLogServiceServer) TailMany(grpc.BidiStreamingServer[TailManyRequest, TailManyResponse]) error {
 	return status.Error(codes.Unimplemented, "method TailMany not implemented")
+}
+func (UnimplementedLogServiceServer) Consume(grpc.BidiStreamingServer[ConsumeRequest, ConsumeResponse]) error {
+	return status.Error(codes.Unimplemented, "method Consume not implemented")
 }
 func (UnimplementedLogServiceServer) Read(context.Context, *ReadRequest) (*ReadResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Read not implemented")
@@ -538,6 +607,13 @@ func _LogService_TailMany_Handler(srv interface{}, stream grpc.ServerStream) err
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type LogService_TailManyServer = grpc.BidiStreamingServer[TailManyRequest, TailManyResponse]
+
+func _LogService_Consume_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(LogServiceServer).Consume(&grpc.GenericServerStream[ConsumeRequest, ConsumeResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LogService_ConsumeServer = grpc.BidiStreamingServer[ConsumeRequest, ConsumeResponse]
 
 func _LogService_Read_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReadRequest)
@@ -665,6 +741,12 @@ var LogService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "TailMany",
 			Handler:       _LogService_TailMany_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "Consume",
+			Handler:       _LogService_Consume_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
 		},

@@ -33,8 +33,9 @@ const (
 // queue of its waiters in memory. The queue only advises a waiter when to try, so exclusion and
 // fencing tokens never depend on it.
 //
-// Acquire with TURN_YIELD (key.proto). After CONDITION_FAILED, repeat AwaitTurn until `called`, and
-// acquire with TURN_TAKE. If that fails too, go on waiting.
+// KeyService.Lock uses the queue by itself. Without that call, acquire with TURN_YIELD (key.proto).
+// After CONDITION_FAILED, repeat AwaitTurn until `called`, and acquire with TURN_TAKE. If that
+// fails too, go on waiting.
 type TurnServiceClient interface {
 	// Waits until the key is absent and the caller is its first waiter. The caller then has one second
 	// to acquire, before further waiters are called. The call writes nothing, and is safe to repeat.
@@ -71,8 +72,9 @@ func (c *turnServiceClient) AwaitTurn(ctx context.Context, in *AwaitTurnRequest,
 // queue of its waiters in memory. The queue only advises a waiter when to try, so exclusion and
 // fencing tokens never depend on it.
 //
-// Acquire with TURN_YIELD (key.proto). After CONDITION_FAILED, repeat AwaitTurn until `called`, and
-// acquire with TURN_TAKE. If that fails too, go on waiting.
+// KeyService.Lock uses the queue by itself. Without that call, acquire with TURN_YIELD (key.proto).
+// After CONDITION_FAILED, repeat AwaitTurn until `called`, and acquire with TURN_TAKE. If that
+// fails too, go on waiting.
 type TurnServiceServer interface {
 	// Waits until the key is absent and the caller is its first waiter. The caller then has one second
 	// to acquire, before further waiters are called. The call writes nothing, and is safe to repeat.

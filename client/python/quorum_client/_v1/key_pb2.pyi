@@ -335,6 +335,65 @@ class BatchResponse(_message.Message):
     results: _containers.RepeatedCompositeFieldContainer[BatchResponse.Result]
     def __init__(self, results: _Optional[_Iterable[_Union[BatchResponse.Result, _Mapping]]] = ...) -> None: ...
 
+class LockRequest(_message.Message):
+    __slots__ = ("topic", "key", "binary_key", "nonce", "holder", "ttl", "wait", "ticket", "release", "partition", "topic_id", "timeout", "no_forward", "cluster_id", "waited")
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    BINARY_KEY_FIELD_NUMBER: _ClassVar[int]
+    NONCE_FIELD_NUMBER: _ClassVar[int]
+    HOLDER_FIELD_NUMBER: _ClassVar[int]
+    TTL_FIELD_NUMBER: _ClassVar[int]
+    WAIT_FIELD_NUMBER: _ClassVar[int]
+    TICKET_FIELD_NUMBER: _ClassVar[int]
+    RELEASE_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_FIELD_NUMBER: _ClassVar[int]
+    NO_FORWARD_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    WAITED_FIELD_NUMBER: _ClassVar[int]
+    topic: str
+    key: str
+    binary_key: bytes
+    nonce: str
+    holder: str
+    ttl: _duration_pb2.Duration
+    wait: _duration_pb2.Duration
+    ticket: str
+    release: bool
+    partition: int
+    topic_id: int
+    timeout: _duration_pb2.Duration
+    no_forward: bool
+    cluster_id: str
+    waited: _duration_pb2.Duration
+    def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., binary_key: _Optional[bytes] = ..., nonce: _Optional[str] = ..., holder: _Optional[str] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., ticket: _Optional[str] = ..., release: _Optional[bool] = ..., partition: _Optional[int] = ..., topic_id: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., cluster_id: _Optional[str] = ..., waited: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+
+class LockResponse(_message.Message):
+    __slots__ = ("ticket", "held", "lost", "topic_id")
+    class Held(_message.Message):
+        __slots__ = ("valid_for", "value", "leader_epoch", "offset", "partition")
+        VALID_FOR_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        LEADER_EPOCH_FIELD_NUMBER: _ClassVar[int]
+        OFFSET_FIELD_NUMBER: _ClassVar[int]
+        PARTITION_FIELD_NUMBER: _ClassVar[int]
+        valid_for: _duration_pb2.Duration
+        value: str
+        leader_epoch: int
+        offset: int
+        partition: int
+        def __init__(self, valid_for: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., value: _Optional[str] = ..., leader_epoch: _Optional[int] = ..., offset: _Optional[int] = ..., partition: _Optional[int] = ...) -> None: ...
+    TICKET_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    LOST_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    ticket: str
+    held: LockResponse.Held
+    lost: bool
+    topic_id: int
+    def __init__(self, ticket: _Optional[str] = ..., held: _Optional[_Union[LockResponse.Held, _Mapping]] = ..., lost: _Optional[bool] = ..., topic_id: _Optional[int] = ...) -> None: ...
+
 class ListRequest(_message.Message):
     __slots__ = ("topic", "prefix", "binary_prefix", "keys_only", "stale_ok", "page_size", "page_token", "min_offset", "partition", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "binary")
     TOPIC_FIELD_NUMBER: _ClassVar[int]

@@ -69,7 +69,7 @@ class TextHeader(_message.Message):
     def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ..., binary_value: _Optional[bytes] = ...) -> None: ...
 
 class AppendRequest(_message.Message):
-    __slots__ = ("topic", "partition", "records", "leader_epoch", "expected_offset", "producer", "timeout", "no_forward", "forwarded_by", "cluster_id", "text_records", "topic_id", "same_keys")
+    __slots__ = ("topic", "partition", "records", "leader_epoch", "expected_offset", "producer", "timeout", "no_forward", "forwarded_by", "cluster_id", "text_records", "topic_id", "same_keys", "partition_count")
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     RECORDS_FIELD_NUMBER: _ClassVar[int]
@@ -83,6 +83,7 @@ class AppendRequest(_message.Message):
     TEXT_RECORDS_FIELD_NUMBER: _ClassVar[int]
     TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
     SAME_KEYS_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_COUNT_FIELD_NUMBER: _ClassVar[int]
     topic: str
     partition: int
     records: _containers.RepeatedCompositeFieldContainer[_record_pb2.Record]
@@ -96,23 +97,26 @@ class AppendRequest(_message.Message):
     text_records: _containers.RepeatedCompositeFieldContainer[TextRecord]
     topic_id: int
     same_keys: bool
-    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., records: _Optional[_Iterable[_Union[_record_pb2.Record, _Mapping]]] = ..., leader_epoch: _Optional[int] = ..., expected_offset: _Optional[int] = ..., producer: _Optional[_Union[ProducerStamp, _Mapping]] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., text_records: _Optional[_Iterable[_Union[TextRecord, _Mapping]]] = ..., topic_id: _Optional[int] = ..., same_keys: _Optional[bool] = ...) -> None: ...
+    partition_count: int
+    def __init__(self, topic: _Optional[str] = ..., partition: _Optional[int] = ..., records: _Optional[_Iterable[_Union[_record_pb2.Record, _Mapping]]] = ..., leader_epoch: _Optional[int] = ..., expected_offset: _Optional[int] = ..., producer: _Optional[_Union[ProducerStamp, _Mapping]] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., no_forward: _Optional[bool] = ..., forwarded_by: _Optional[int] = ..., cluster_id: _Optional[str] = ..., text_records: _Optional[_Iterable[_Union[TextRecord, _Mapping]]] = ..., topic_id: _Optional[int] = ..., same_keys: _Optional[bool] = ..., partition_count: _Optional[int] = ...) -> None: ...
 
 class AppendResponse(_message.Message):
-    __slots__ = ("base_offset", "leader_epoch", "leader_id", "duplicate", "topic_id", "warning")
+    __slots__ = ("base_offset", "leader_epoch", "leader_id", "duplicate", "topic_id", "partition", "warning")
     BASE_OFFSET_FIELD_NUMBER: _ClassVar[int]
     LEADER_EPOCH_FIELD_NUMBER: _ClassVar[int]
     LEADER_ID_FIELD_NUMBER: _ClassVar[int]
     DUPLICATE_FIELD_NUMBER: _ClassVar[int]
     TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
     WARNING_FIELD_NUMBER: _ClassVar[int]
     base_offset: int
     leader_epoch: int
     leader_id: int
     duplicate: bool
     topic_id: int
+    partition: int
     warning: str
-    def __init__(self, base_offset: _Optional[int] = ..., leader_epoch: _Optional[int] = ..., leader_id: _Optional[int] = ..., duplicate: _Optional[bool] = ..., topic_id: _Optional[int] = ..., warning: _Optional[str] = ...) -> None: ...
+    def __init__(self, base_offset: _Optional[int] = ..., leader_epoch: _Optional[int] = ..., leader_id: _Optional[int] = ..., duplicate: _Optional[bool] = ..., topic_id: _Optional[int] = ..., partition: _Optional[int] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class AppendBatchRequest(_message.Message):
     __slots__ = ("topics", "timeout", "no_forward", "forwarded_by", "cluster_id")
@@ -359,6 +363,117 @@ class TailManyResponse(_message.Message):
     entries: _containers.RepeatedCompositeFieldContainer[TailManyResponse.Entry]
     progress: TailManyResponse.Progress
     def __init__(self, entries: _Optional[_Iterable[_Union[TailManyResponse.Entry, _Mapping]]] = ..., progress: _Optional[_Union[TailManyResponse.Progress, _Mapping]] = ...) -> None: ...
+
+class ConsumeRequest(_message.Message):
+    __slots__ = ("topic", "group", "member", "earliest", "latest", "timestamp_ms", "max_records", "window", "store_interval", "as_text", "until_end", "resume_token", "cluster_id", "acks", "running", "failed", "returned", "leave", "number")
+    class Failure(_message.Message):
+        __slots__ = ("ack", "message")
+        ACK_FIELD_NUMBER: _ClassVar[int]
+        MESSAGE_FIELD_NUMBER: _ClassVar[int]
+        ack: str
+        message: str
+        def __init__(self, ack: _Optional[str] = ..., message: _Optional[str] = ...) -> None: ...
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    GROUP_FIELD_NUMBER: _ClassVar[int]
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    EARLIEST_FIELD_NUMBER: _ClassVar[int]
+    LATEST_FIELD_NUMBER: _ClassVar[int]
+    TIMESTAMP_MS_FIELD_NUMBER: _ClassVar[int]
+    MAX_RECORDS_FIELD_NUMBER: _ClassVar[int]
+    WINDOW_FIELD_NUMBER: _ClassVar[int]
+    STORE_INTERVAL_FIELD_NUMBER: _ClassVar[int]
+    AS_TEXT_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_END_FIELD_NUMBER: _ClassVar[int]
+    RESUME_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    ACKS_FIELD_NUMBER: _ClassVar[int]
+    RUNNING_FIELD_NUMBER: _ClassVar[int]
+    FAILED_FIELD_NUMBER: _ClassVar[int]
+    RETURNED_FIELD_NUMBER: _ClassVar[int]
+    LEAVE_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    topic: str
+    group: str
+    member: str
+    earliest: bool
+    latest: bool
+    timestamp_ms: int
+    max_records: int
+    window: int
+    store_interval: _duration_pb2.Duration
+    as_text: bool
+    until_end: bool
+    resume_token: str
+    cluster_id: str
+    acks: _containers.RepeatedScalarFieldContainer[str]
+    running: _containers.RepeatedScalarFieldContainer[str]
+    failed: _containers.RepeatedCompositeFieldContainer[ConsumeRequest.Failure]
+    returned: _containers.RepeatedScalarFieldContainer[str]
+    leave: bool
+    number: int
+    def __init__(self, topic: _Optional[str] = ..., group: _Optional[str] = ..., member: _Optional[str] = ..., earliest: _Optional[bool] = ..., latest: _Optional[bool] = ..., timestamp_ms: _Optional[int] = ..., max_records: _Optional[int] = ..., window: _Optional[int] = ..., store_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., as_text: _Optional[bool] = ..., until_end: _Optional[bool] = ..., resume_token: _Optional[str] = ..., cluster_id: _Optional[str] = ..., acks: _Optional[_Iterable[str]] = ..., running: _Optional[_Iterable[str]] = ..., failed: _Optional[_Iterable[_Union[ConsumeRequest.Failure, _Mapping]]] = ..., returned: _Optional[_Iterable[str]] = ..., leave: _Optional[bool] = ..., number: _Optional[int] = ...) -> None: ...
+
+class ConsumeResponse(_message.Message):
+    __slots__ = ("batches", "lease", "revoked", "lost", "problems", "warnings", "resume_token", "timeout")
+    class Batch(_message.Message):
+        __slots__ = ("record_batches", "next_offset", "high_watermark", "text_records", "partition", "ack", "leader_epoch", "token", "topic_id")
+        RECORD_BATCHES_FIELD_NUMBER: _ClassVar[int]
+        NEXT_OFFSET_FIELD_NUMBER: _ClassVar[int]
+        HIGH_WATERMARK_FIELD_NUMBER: _ClassVar[int]
+        TEXT_RECORDS_FIELD_NUMBER: _ClassVar[int]
+        PARTITION_FIELD_NUMBER: _ClassVar[int]
+        ACK_FIELD_NUMBER: _ClassVar[int]
+        LEADER_EPOCH_FIELD_NUMBER: _ClassVar[int]
+        TOKEN_FIELD_NUMBER: _ClassVar[int]
+        TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+        record_batches: _containers.RepeatedCompositeFieldContainer[_record_pb2.RecordBatch]
+        next_offset: int
+        high_watermark: int
+        text_records: _containers.RepeatedCompositeFieldContainer[TextRecord]
+        partition: int
+        ack: str
+        leader_epoch: int
+        token: int
+        topic_id: int
+        def __init__(self, record_batches: _Optional[_Iterable[_Union[_record_pb2.RecordBatch, _Mapping]]] = ..., next_offset: _Optional[int] = ..., high_watermark: _Optional[int] = ..., text_records: _Optional[_Iterable[_Union[TextRecord, _Mapping]]] = ..., partition: _Optional[int] = ..., ack: _Optional[str] = ..., leader_epoch: _Optional[int] = ..., token: _Optional[int] = ..., topic_id: _Optional[int] = ...) -> None: ...
+    class Lease(_message.Message):
+        __slots__ = ("number", "valid_for")
+        NUMBER_FIELD_NUMBER: _ClassVar[int]
+        VALID_FOR_FIELD_NUMBER: _ClassVar[int]
+        number: int
+        valid_for: _duration_pb2.Duration
+        def __init__(self, number: _Optional[int] = ..., valid_for: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    class Grant(_message.Message):
+        __slots__ = ("partition", "token")
+        PARTITION_FIELD_NUMBER: _ClassVar[int]
+        TOKEN_FIELD_NUMBER: _ClassVar[int]
+        partition: int
+        token: int
+        def __init__(self, partition: _Optional[int] = ..., token: _Optional[int] = ...) -> None: ...
+    class Problem(_message.Message):
+        __slots__ = ("partition", "status")
+        PARTITION_FIELD_NUMBER: _ClassVar[int]
+        STATUS_FIELD_NUMBER: _ClassVar[int]
+        partition: int
+        status: _status_pb2.Status
+        def __init__(self, partition: _Optional[int] = ..., status: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
+    BATCHES_FIELD_NUMBER: _ClassVar[int]
+    LEASE_FIELD_NUMBER: _ClassVar[int]
+    REVOKED_FIELD_NUMBER: _ClassVar[int]
+    LOST_FIELD_NUMBER: _ClassVar[int]
+    PROBLEMS_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    RESUME_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_FIELD_NUMBER: _ClassVar[int]
+    batches: _containers.RepeatedCompositeFieldContainer[ConsumeResponse.Batch]
+    lease: ConsumeResponse.Lease
+    revoked: _containers.RepeatedCompositeFieldContainer[ConsumeResponse.Grant]
+    lost: _containers.RepeatedCompositeFieldContainer[ConsumeResponse.Grant]
+    problems: _containers.RepeatedCompositeFieldContainer[ConsumeResponse.Problem]
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    resume_token: str
+    timeout: _duration_pb2.Duration
+    def __init__(self, batches: _Optional[_Iterable[_Union[ConsumeResponse.Batch, _Mapping]]] = ..., lease: _Optional[_Union[ConsumeResponse.Lease, _Mapping]] = ..., revoked: _Optional[_Iterable[_Union[ConsumeResponse.Grant, _Mapping]]] = ..., lost: _Optional[_Iterable[_Union[ConsumeResponse.Grant, _Mapping]]] = ..., problems: _Optional[_Iterable[_Union[ConsumeResponse.Problem, _Mapping]]] = ..., warnings: _Optional[_Iterable[str]] = ..., resume_token: _Optional[str] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class ReadRequest(_message.Message):
     __slots__ = ("topic", "partition", "offset", "earliest", "resume_token", "end_offset", "max_records", "max_bytes", "linearizable", "min_offset", "as_text", "topic_id", "timeout", "no_forward", "forwarded_by", "cluster_id", "last_epoch", "restored_offsets", "stale_ok")
