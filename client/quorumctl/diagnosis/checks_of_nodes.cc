@@ -168,9 +168,12 @@ void CheckCertificatesOf(const SurveyedNode& node, int64_t now_ms, Findings* fou
     if (finding == nullptr) continue;
     finding->nodes = {node.entry.node_id()};
     finding->advice += "; the node needs no restart";
-    if (absl::EndsWith(certificate.file(), tls::kCertificateFile)) {
-      finding->advice +=
-          "; if the nodes share it, as in the chart, give --shared in place of the id";
+    // The chart mounts its Secret here, and may have discarded the key of the CA.
+    if (absl::StartsWith(certificate.file(), "/etc/quorum-tls/")) {
+      finding->advice += "; on Kubernetes, follow \"Renew the certificate\" in deploy/README.md";
+      finding->command.clear();
+    } else if (absl::EndsWith(certificate.file(), tls::kCertificateFile)) {
+      finding->advice += "; if the nodes share it, give --shared in place of the id";
       finding->command =
           absl::StrCat("quorumctl certs node ", node.entry.node_id(), " --dir=pki --renew");
     }

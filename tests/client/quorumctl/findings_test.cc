@@ -414,6 +414,14 @@ TEST_F(FindingsTest, CertificatesWarnInTheLastFifthOfTheirLifetime) {
   EXPECT_EQ(Found(), (Lines{"critical certificates 2", "warning certificates 3"}));
 }
 
+TEST_F(FindingsTest, TheChartsCertificateGetsNoCommandThatNeedsTheKeyOfTheCa) {
+  SetEnd(1, kDay);
+  EXPECT_EQ(First().command, "quorumctl certs node 1 --dir=pki --renew");
+  Node(1).report->mutable_certificates(0)->set_file("/etc/quorum-tls/tls.crt");
+  EXPECT_EQ(First().command, "");
+  EXPECT_NE(First().advice.find("deploy/README.md"), std::string::npos);
+}
+
 TEST_F(FindingsTest, PartitionsBlameTheirMissingNodes) {
   Stop(3);
   survey_.partitions[0].state = StatusRow::State::kAtLastMajority;
