@@ -20,6 +20,7 @@
 #include "service/frontend/routing/partition_read.h"
 #include "service/frontend/routing/topic_ids.h"
 #include "service/frontend/write/append_flow.h"
+#include "service/frontend/write/append_place.h"
 #include "service/frontend/write/init_producer.h"
 #include "service/frontend/write/unencoded_text.h"
 #include "service/frontend/write/upload_stream.h"
@@ -94,14 +95,27 @@ void AddWarning(const WireRecords& records, Reply* reply) {
 void ServeAppend(ClientParts& parts, const WithRecords<v1::AppendRequest>& request,
                  const CallOptions& options, v1::AppendResponse* response, UnaryResponder* answer) {
   if (WantsWarnings(*options.context)) AddWarning(request.records[0], response);
-  auto done = [answer, response](const AppendOutcome& outcome) {
-    if (outcome.has_refused()) return answer->Finish(StatusOf(outcome.refused()));
-    if (!outcome.has_committed()) return answer->Finish(StatusOf(outcome.unknown()));
-    EncodeCommitted(outcome.committed(), response);
-    answer->Finish(grpc::Status::OK);
+  const auto append = [&parts, response, answer](const AppendEntry& entry,
+                                                 const CallOptions& resolved) {
+    StartAppend(parts, entry, resolved, /*forwarder=*/nullptr,
+                [answer, response](const AppendOutcome& outcome) {
+                  if (outcome.has_refused()) return answer->Finish(StatusOf(outcome.refused()));
+                  if (!outcome.has_committed()) return answer->Finish(StatusOf(outcome.unknown()));
+                  EncodeCommitted(outcome.committed(), response);
+                  answer->Finish(grpc::Status::OK);
+                });
   };
-  StartAppend(parts, EntryOf(request.message, request.message, request.records[0]), options,
-              /*forwarder=*/nullptr, std::move(done));
+  const v1::AppendRequest& message = request.message;
+  const AppendEntry entry = EntryOf(message, message, request.records[0]);
+  if (message.has_partition() && !message.has_partition_count()) return append(entry, options);
+  PlaceAppend(
+      parts, options, entry,
+      message.has_partition_count() ? std::optional(message.partition_count()) : std::nullopt,
+      [append, response](const AppendEntry& placed, const CallOptions& resolved) {
+        response->set_partition(*placed.partition);
+        append(placed, resolved);
+      },
+      [answer](CallError error) { answer->Finish(error.Refused().ToGrpc()); });
 }
 
 void AppendEntries(ClientParts& parts, const WithRecords<BatchRequest>& request,

@@ -16,6 +16,7 @@
 #include "service/frontend/read/reading.h"
 #include "service/frontend/read/text_records.h"
 #include "service/frontend/routing/leader_watermark.h"
+#include "service/frontend/routing/partition_lookup.h"
 #include "service/frontend/routing/topic_ids.h"
 
 namespace quorum::frontend {
@@ -54,25 +55,15 @@ std::optional<CallError> CheckTopicOfGet(const GetCall& call, const CallOptions&
   if (!found) return found.error();
   if (found->policy != CleanupPolicy::Kind::kCompact) {
     return CallError(v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
-                     "Get needs a topic with cleanup.policy=compact: create one with 'quorumctl "
-                     "topic create NAME --keys', or use Tail");
+                     absl::StrCat("Get needs a topic with cleanup.policy=compact: use Tail, or ",
+                                  kCreateKeyTopic));
   }
   FoundPartition named = *found;
   named.id.index = request.partition();
   if (request.has_partition()) return CheckKeyPlace(named, "partition", KeyIn(request));
   start->partition.index =
       PartitionOfKey(named.partitioner, KeyIn(request), request.partition_count());
-  const auto topic = call.parts.catalog.FindTopic(named.id.topic);
-  if (topic == nullptr) return std::nullopt;
-  const size_t count = topic->partitions.size();
-  if (request.partition_count() == count) return std::nullopt;
-  if (request.partition_count() > count && !options.catalog_current) {
-    return UnknownPartition(request.topic(), request.partition_count() - 1, /*certain=*/false);
-  }
-  return InvalidField("partition_count",
-                      absl::StrCat("the topic has ", count,
-                                   " partitions; name the partition of a key that was written "
-                                   "before the topic grew"));
+  return CheckPartitionCount(options, request.topic(), named, request.partition_count());
 }
 
 std::optional<v1::TextRecord> FindRecord(const Refreshed& refreshed, const std::string& key) {

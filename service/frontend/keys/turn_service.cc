@@ -132,9 +132,8 @@ void ServeAwaitTurn(TxnParts& shared,
     if (!found) return served.Fail(found.error());
     const auto& partition = *found;
     if (!partition.leases_keys) {
-      return served.Fail(InvalidField("topic",
-                                      "locks need a topic with key.leases=true: create one with "
-                                      "'quorumctl topic create NAME --leases'"));
+      return served.Fail(InvalidField(
+          "topic", absl::StrCat("locks need a topic with key.leases=true: ", kCreateLeaseTopic)));
     }
     if (topic.options.deadline < topic.parts.clock.Now() + kTurnWaitMin) {
       return served.Finish(grpc::Status::OK);

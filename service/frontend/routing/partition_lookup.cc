@@ -63,8 +63,8 @@ std::expected<FoundPartition, CallError> LookUp(const ClientParts& parts,
         UnknownPartition(topic, partition, options.catalog_current || view->internal));
   }
   FoundPartition found{PartitionId{view->id, partition}, {}, view->policy.kind};
-  if (view->policy.hashes_keys())
-    found.hashed_partitions = static_cast<uint32_t>(view->partitions.size());
+  found.partition_count = static_cast<uint32_t>(view->partitions.size());
+  if (view->policy.hashes_keys()) found.hashed_partitions = found.partition_count;
   found.leases_keys = view->policy.leases_keys;
   found.partitioner = view->policy.partitioner;
   for (const ReplicaKey& key : view->partitions[partition].assignment) {
@@ -87,6 +87,18 @@ std::optional<CallError> CheckKeyPlace(const FoundPartition& partition, const ch
                       absl::StrCat("the topic's key.partitioner puts \"", text::Shown(key),
                                    "\" into partition ", right, ", not ", partition.id.index))
       .With("partition", right);
+}
+
+std::optional<CallError> CheckPartitionCount(const CallOptions& options, const std::string& topic,
+                                             const FoundPartition& partition, uint32_t count) {
+  if (count == partition.partition_count) return std::nullopt;
+  if (count > partition.partition_count && !options.catalog_current) {
+    return UnknownPartition(topic, count - 1, /*certain=*/false);
+  }
+  return InvalidField("partition_count",
+                      absl::StrCat("must be ", partition.partition_count,
+                                   ", the topic's number of partitions; name the partition of a "
+                                   "key that was written before the topic grew"));
 }
 
 std::expected<FoundPartition, CallError> FindToAppend(const ClientParts& parts,

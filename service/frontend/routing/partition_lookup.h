@@ -31,11 +31,24 @@ struct FoundPartition {
   uint32_t hashed_partitions = 0;
   bool leases_keys = false;
   KeyPartitioner partitioner = KeyPartitioner::kNone;
+  uint32_t partition_count = 0;
 };
 
 // Returns an error about `field` if the topic's partitioner puts the key elsewhere.
 std::optional<CallError> CheckKeyPlace(const FoundPartition& partition, const char* field,
                                        absl::string_view key);
+
+// Returns an error if a request's `partition_count` is not that of the topic of `partition`.
+std::optional<CallError> CheckPartitionCount(const CallOptions& options, const std::string& topic,
+                                             const FoundPartition& partition, uint32_t count);
+
+// The advice for a call that needs another kind of topic. It fits quorumctl and bare stubs.
+inline constexpr char kCreateKeyTopic[] =
+    "create one with 'quorumctl topic create NAME --keys', or by CreateTopic with the config "
+    R"({"cleanup.policy":"compact","key.partitioner":"murmur2"})";
+inline constexpr char kCreateLeaseTopic[] =
+    "create one with 'quorumctl topic create NAME --leases', or by CreateTopic with the config "
+    R"({"cleanup.policy":"compact","key.partitioner":"murmur2","key.leases":"true"})";
 
 // An error with a short retry delay, for a condition that usually passes by itself.
 CallError RetrySoon(v1::ErrorReason reason, const std::string& message);

@@ -90,7 +90,7 @@ std::expected<BatchDraft, CallError> EncodeRecords(const AppendEntry& entry,
     return std::unexpected(
         InvalidField("topic", absl::StrCat(entry.topic,
                                            " has key.leases=true, so only KeyService "
-                                           "may write to it, as quorumctl put does")));
+                                           "may write to it: call Put, or run quorumctl put")));
   }
   const bool compacted = partition.policy == CleanupPolicy::Kind::kCompact;
   RecordsBuilder builder;

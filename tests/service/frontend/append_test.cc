@@ -11,6 +11,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/key_hash.h"
 #include "base/log/record_codec.h"
 #include "quorum/v1/log.grpc.pb.h"
 #include "service/rpc/call_deadline.h"
@@ -74,6 +75,31 @@ TEST_F(AppendTest, CommittedHere) {
   EXPECT_EQ(records[1].timestamp_ms, 5);
 }
 
+v1::AppendRequest* Spread(v1::AppendRequest* request, uint32_t partition_count) {
+  request->clear_partition();
+  request->set_partition_count(partition_count);
+  return request;
+}
+
+TEST_F(AppendTest, APartitionCountLetsTheKeyChoose) {
+  PartitionId partition;
+  OnAppend(&one_, [&partition](const shard::AppendCall& call) {
+    partition = call.partition;
+    call.done(Committed(17, 1));
+  });
+  for (const char* key : {"", "a", "b", "c", "d", "e", "f"}) {
+    v1::AppendRequest request = Request();
+    Spread(&request, 3)->mutable_records(0)->set_key(key);
+    request.add_records()->set_key(key);
+    ASSERT_TRUE(Append(request).ok());
+    EXPECT_EQ(partition, Orders(PartitionOfKey(KeyPartitioner::kNone, key, 3)));
+    ASSERT_TRUE(response_.has_partition());
+    EXPECT_EQ(response_.partition(), partition.index);
+  }
+  ASSERT_TRUE(Append(Request(2)).ok());
+  EXPECT_FALSE(response_.has_partition());
+}
+
 struct BadInput {
   const char* what;
   std::function<void(v1::AppendRequest*)> spoil;
@@ -89,6 +115,16 @@ TEST_F(AppendTest, BadInputIsRefusedBeforeAnythingIsDone) {
   const std::vector<BadInput> cases = {
       {"no topic", [](auto* r) { r->clear_topic(); }},
       {"no partition", [](auto* r) { r->clear_partition(); }},
+      {"partition and count", [](auto* r) { r->set_partition_count(3); }},
+      {"count 0", [](auto* r) { Spread(r, 0); }},
+      {"count too low", [](auto* r) { Spread(r, 2); }},
+      {"count too high", [](auto* r) { Spread(r, 4); }},
+      {"count without records", [](auto* r) { Spread(r, 3)->clear_records(); }},
+      {"count without a key", [](auto* r) { Spread(r, 3)->add_records()->set_value("v"); }},
+      {"keys of several partitions",
+       [](auto* r) {
+         for (int i = 0; i < 20; ++i) Spread(r, 3)->add_records()->set_key(std::to_string(i));
+       }},
       {"no records", [](auto* r) { r->clear_records(); }},
       {"header without name", [](auto* r) { r->mutable_records(0)->add_headers(); }},
       {"epoch 0", [](auto* r) { r->set_leader_epoch(0); }},

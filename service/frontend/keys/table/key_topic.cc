@@ -29,11 +29,10 @@ std::optional<CallError> CheckKeyTopic(const KeyTopic& topic, const AskedTopic& 
                             topic.options.catalog_current || topic.view->internal);
   }
   if (topic.view->policy.kind == CleanupPolicy::Kind::kCompact) return std::nullopt;
-  return CallError(
-      v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
-      absl::StrCat(asked.service, " needs a topic with cleanup.policy=compact, and ", asked.name,
-                   " has none: create one with 'quorumctl topic create "
-                   "NAME --keys', or with --leases for TTLs and locks"));
+  return CallError(v1::ERROR_REASON_WRONG_CLEANUP_POLICY,
+                   absl::StrCat(asked.service, " needs a topic with cleanup.policy=compact, and ",
+                                asked.name, " has none: ", kCreateKeyTopic,
+                                "; TTLs and locks need --leases, or also key.leases=true"));
 }
 
 // Whether newer metadata could change the result of the call.
@@ -59,8 +58,8 @@ std::expected<FoundPartition, CallError> KeyTopic::PlaceOf(absl::string_view key
     return std::unexpected(InvalidField(
         "partition",
         absl::StrCat("is required, because the topic has ", count,
-                     " partitions and no key.partitioner: name one, as in ", view->name,
-                     ":0, or use a topic of 'quorumctl topic create NAME --keys'")));
+                     " partitions and no key.partitioner: name one (in quorumctl, as in ",
+                     view->name, ":0). A topic with a partitioner needs none: ", kCreateKeyTopic)));
   }
   const uint32_t index = partition.value_or(PartitionOfKey(view->policy.partitioner, key, count));
   auto found = LookUp(parts, options, view->name, index, view->id);

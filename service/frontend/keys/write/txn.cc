@@ -200,8 +200,7 @@ std::optional<CallError> Txn::CheckWrites(const ClientLimits& limits) const {
 std::optional<CallError> Txn::Check(const FoundPartition& partition) const {
   if (HasTtl() && !partition.leases_keys) {
     return InvalidField("ttl",
-                        "needs a topic with key.leases=true: create one with 'quorumctl topic "
-                        "create NAME --leases'");
+                        absl::StrCat("needs a topic with key.leases=true: ", kCreateLeaseTopic));
   }
   std::optional<CallError> error;
   const auto check = [&](const char* field, const auto& list) {
