@@ -336,6 +336,21 @@ enum class Plant {
   kPlainSizeDecidesOnChunks,
   // The budget of a Fetch counts compressed bytes, so the plain ones overrun the follower's memory.
   kBudgetCountsStoredBytes,
+
+  // Consume stores an ack without `if_owner`.
+  kAckIgnoresOwner,
+  // Consume stores an ack whatever the stored position is.
+  kAckIgnoresPosition,
+  // A new stream of Consume drops the acks that its first request repeats.
+  kRepeatedAckIsDropped,
+  // Consume sends heartbeats for a client that does not answer its batch.
+  kNodeVouchesForSilentClient,
+  // A new stream of Consume joins without the claims of its token.
+  kResumeForgetsClaims,
+  // Consume answers a number from a heartbeat that it has sent earlier.
+  kLeaseFromEarlierHeartbeat,
+  // Lock takes any value of its key for that of a lost answer.
+  kLockAdoptsForeignValue,
 };
 
 #ifdef QUORUM_PLANTS

@@ -15,7 +15,7 @@ namespace quorum {
 enum class Admission {
   // The call may wait in the backlog, which may refuse it.
   kByBacklog,
-  // The call is part of a batch that has passed the backlog.
+  // The call is part of another one that has passed the backlog.
   kAtOnce,
 };
 
@@ -23,8 +23,8 @@ class CallHost {
  public:
   virtual ~CallHost() = default;
 
-  // Starts the timer, and gives the call to the handler of its method, or to the backlog. Either
-  // ends the call. Only on the poller.
+  // Starts the timer unless it is null, and gives the call to the handler of its method, or to the
+  // backlog. Either ends the call. Only on the poller.
   virtual void Serve(ServerCall& call, absl::string_view path, CallMeter::Timer* timer,
                      Admission admission) = 0;
   // Runs `run` on the poller, after the events that are ready. On any thread.

@@ -77,6 +77,8 @@ class ServerCall {
   virtual bool IsStopping() const = 0;
   // The server, for a call that carries further calls (carried_call.h).
   virtual CallHost* host() const { return nullptr; }
+  // The node makes this call as a step of another one (inner_calls.h).
+  virtual bool IsInner() const { return false; }
 
   // `key` must be a constant.
   virtual void AddTrailer(const char* key, const std::string& value) = 0;

@@ -8,6 +8,8 @@
 #include <atomic>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
+#include <functional>
 #include <memory>
 
 #include "base/time.h"
@@ -70,6 +72,8 @@ struct ClientLimits {
   Duration lease_grace_max = std::chrono::seconds(10);
 };
 
+uint64_t DrawRandomNumber();
+
 // Lives as long as the gRPC server that the services are registered with.
 struct ClientParts {
   // True once unary calls are refused, and those that wait must give up.
@@ -89,6 +93,8 @@ struct ClientParts {
   MemoryBudget memory{limits.memory_max};
   // For small responses about keys, while other readers hold their share of `memory`.
   MemoryBudget reserve{limits.memory_max / 8};
+  // Returns a random number. Thread: any.
+  std::function<uint64_t()> draw = DrawRandomNumber;
   // Producer ids that the controller has allocated to this process and that no client has yet.
   ProducerIds producer_ids{};
   // The open tails of all TailMany streams.

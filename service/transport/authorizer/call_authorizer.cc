@@ -396,6 +396,7 @@ void CallAuthorizer::Describe(v1::DescribeCallerResponse* response) const {
 std::optional<CallError> CallAuthorizer::OpenQuota() {
   if (is_node() || !is_entry_node() || !rules_.rights().metered) return std::nullopt;
   if (auto error = CheckDebt()) return error;
+  if (call_.IsInner()) return std::nullopt;
   is_open_in_ledger_ = authorizer_.quotas.Open(principal_, calls_max_, authorizer_.clock.Now());
   if (is_open_in_ledger_) return std::nullopt;
   return Throttled(ThrottleCause::kCallQuota,

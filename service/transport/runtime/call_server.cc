@@ -55,7 +55,7 @@ class CallServer::PollerCalls final : public CoreCall::Host {
   void Serve(ServerCall& call, absl::string_view path, CallMeter::Timer* timer,
              Admission admission) override {
     const Options& options = server_.options_;
-    timer->Begin(options.meter, path);
+    if (timer != nullptr) timer->Begin(options.meter, path);
     const auto handler = options.handlers.find(path);
     if (handler == options.handlers.end()) {
       return call.Finish(grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""));

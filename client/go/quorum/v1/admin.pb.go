@@ -3775,7 +3775,7 @@ func (x *AccessGrant) GetTopic() string {
 // bytes in base64url. The client makes it, and the cluster only learns its digest.
 type StaticToken struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The topic's name. Unlike in Append, the field is not called `topic`.
+	// The name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The SHA-256 of the secret's whole text: 32 bytes. Empty in answers.
 	Sha256 []byte `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`

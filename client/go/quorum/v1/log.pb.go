@@ -1612,7 +1612,11 @@ type ConsumeRequest struct {
 	// Asks for a `lease`; it rises from one request to the next. If the first request has a number,
 	// the member lives only by its numbered requests. Send one each second, or ten in each `timeout`
 	// if that is more often. Requests in between need none.
-	Number        uint64 `protobuf:"varint,19,opt,name=number,proto3" json:"number,omitempty"`
+	Number uint64 `protobuf:"varint,19,opt,name=number,proto3" json:"number,omitempty"`
+	// For a client with numbers: true in each request after this stream has brought a `lease`. Until
+	// then the node releases no grant of an earlier stream, because the client may have left it for a
+	// later one.
+	Leased        bool `protobuf:"varint,20,opt,name=leased,proto3" json:"leased,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1791,6 +1795,13 @@ func (x *ConsumeRequest) GetNumber() uint64 {
 		return x.Number
 	}
 	return 0
+}
+
+func (x *ConsumeRequest) GetLeased() bool {
+	if x != nil {
+		return x.Leased
+	}
+	return false
 }
 
 type isConsumeRequest_Start interface {
@@ -5272,7 +5283,7 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"_partition\x1a)\n" +
 	"\bProgress\x12\x1d\n" +
 	"\n" +
-	"open_tails\x18\x01 \x01(\rR\topenTails\"\x97\x05\n" +
+	"open_tails\x18\x01 \x01(\rR\topenTails\"\xaf\x05\n" +
 	"\x0eConsumeRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x16\n" +
@@ -5295,7 +5306,8 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\x06failed\x18\x10 \x03(\v2!.quorum.v1.ConsumeRequest.FailureR\x06failed\x12\x1a\n" +
 	"\breturned\x18\x11 \x03(\tR\breturned\x12\x14\n" +
 	"\x05leave\x18\x12 \x01(\bR\x05leave\x12\x16\n" +
-	"\x06number\x18\x13 \x01(\x04R\x06number\x1a5\n" +
+	"\x06number\x18\x13 \x01(\x04R\x06number\x12\x16\n" +
+	"\x06leased\x18\x14 \x01(\bR\x06leased\x1a5\n" +
 	"\aFailure\x12\x10\n" +
 	"\x03ack\x18\x01 \x01(\tR\x03ack\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessageB\a\n" +

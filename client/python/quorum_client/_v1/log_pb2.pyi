@@ -365,7 +365,7 @@ class TailManyResponse(_message.Message):
     def __init__(self, entries: _Optional[_Iterable[_Union[TailManyResponse.Entry, _Mapping]]] = ..., progress: _Optional[_Union[TailManyResponse.Progress, _Mapping]] = ...) -> None: ...
 
 class ConsumeRequest(_message.Message):
-    __slots__ = ("topic", "group", "member", "earliest", "latest", "timestamp_ms", "max_records", "window", "store_interval", "as_text", "until_end", "resume_token", "cluster_id", "acks", "running", "failed", "returned", "leave", "number")
+    __slots__ = ("topic", "group", "member", "earliest", "latest", "timestamp_ms", "max_records", "window", "store_interval", "as_text", "until_end", "resume_token", "cluster_id", "acks", "running", "failed", "returned", "leave", "number", "leased")
     class Failure(_message.Message):
         __slots__ = ("ack", "message")
         ACK_FIELD_NUMBER: _ClassVar[int]
@@ -392,6 +392,7 @@ class ConsumeRequest(_message.Message):
     RETURNED_FIELD_NUMBER: _ClassVar[int]
     LEAVE_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
+    LEASED_FIELD_NUMBER: _ClassVar[int]
     topic: str
     group: str
     member: str
@@ -411,7 +412,8 @@ class ConsumeRequest(_message.Message):
     returned: _containers.RepeatedScalarFieldContainer[str]
     leave: bool
     number: int
-    def __init__(self, topic: _Optional[str] = ..., group: _Optional[str] = ..., member: _Optional[str] = ..., earliest: _Optional[bool] = ..., latest: _Optional[bool] = ..., timestamp_ms: _Optional[int] = ..., max_records: _Optional[int] = ..., window: _Optional[int] = ..., store_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., as_text: _Optional[bool] = ..., until_end: _Optional[bool] = ..., resume_token: _Optional[str] = ..., cluster_id: _Optional[str] = ..., acks: _Optional[_Iterable[str]] = ..., running: _Optional[_Iterable[str]] = ..., failed: _Optional[_Iterable[_Union[ConsumeRequest.Failure, _Mapping]]] = ..., returned: _Optional[_Iterable[str]] = ..., leave: _Optional[bool] = ..., number: _Optional[int] = ...) -> None: ...
+    leased: bool
+    def __init__(self, topic: _Optional[str] = ..., group: _Optional[str] = ..., member: _Optional[str] = ..., earliest: _Optional[bool] = ..., latest: _Optional[bool] = ..., timestamp_ms: _Optional[int] = ..., max_records: _Optional[int] = ..., window: _Optional[int] = ..., store_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., as_text: _Optional[bool] = ..., until_end: _Optional[bool] = ..., resume_token: _Optional[str] = ..., cluster_id: _Optional[str] = ..., acks: _Optional[_Iterable[str]] = ..., running: _Optional[_Iterable[str]] = ..., failed: _Optional[_Iterable[_Union[ConsumeRequest.Failure, _Mapping]]] = ..., returned: _Optional[_Iterable[str]] = ..., leave: _Optional[bool] = ..., number: _Optional[int] = ..., leased: _Optional[bool] = ...) -> None: ...
 
 class ConsumeResponse(_message.Message):
     __slots__ = ("batches", "lease", "revoked", "lost", "problems", "warnings", "resume_token", "timeout")
