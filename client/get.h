@@ -53,6 +53,8 @@ struct KeyState {
   uint64_t topic_id = 0;
   // For the conditions of KeyService. Empty without a value.
   std::string version = {};
+  // The time of the record that has the value, in milliseconds since 1970. 0 without a value.
+  int64_t timestamp_ms = 0;
 };
 
 // Errors: those of ReadLog, WRONG_CLEANUP_POLICY and SCAN_LIMIT_EXCEEDED.

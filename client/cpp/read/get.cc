@@ -25,6 +25,7 @@ KeyState KeyStateOf(const PartitionName& partition, const std::string& key,
   state.value = record.has_value() ? record.value() : record.binary_value();
   state.offset = Offset(record.offset());
   state.version = response.version();
+  state.timestamp_ms = record.timestamp_ms();
   return state;
 }
 
