@@ -1,7 +1,7 @@
 // Diagnoses a failed connection. gRPC says only that it failed, in a message that varies by
 // version. So this performs its own TLS handshake, and sends nothing after it.
 //
-// Thread: the main thread.
+// Thread: one at a time, because SIGPIPE is ignored during a call.
 
 #pragma once
 

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "base/text/shown.h"
 #include "client/cpp/calls/calls.h"
@@ -93,6 +94,18 @@ std::map<int32_t, Response> AskNodesForKeys(const Request& request, const NodeOf
 
 }  // namespace
 
+TenantLimits TenantLimitsOf(const std::vector<Topic>& topics) {
+  TenantLimits limits;
+  for (const Topic& topic : topics) {
+    const auto setting = topic.config().find("tenant.bytes");
+    uint64_t bytes = 0;
+    if (setting != topic.config().end() && absl::SimpleAtoi(setting->second, &bytes)) {
+      limits[topic.topic_id()] = bytes;
+    }
+  }
+  return limits;
+}
+
 v1::TopicKeyUsage::Partition KeyUsage::Total() const {
   v1::TopicKeyUsage::Partition total;
   for (const auto& [index, table] : partitions) {
@@ -123,6 +136,32 @@ std::vector<v1::TopicKeyUsage::Tenant> KeyUsage::LargestTenants() const {
   return largest;
 }
 
+v1::TopicKeyUsage::Tenant KeyUsage::LargestTenant() const {
+  v1::TopicKeyUsage::Tenant largest;
+  for (const auto& [index, table] : partitions) {
+    for (const v1::TopicKeyUsage::Tenant& tenant : table.largest_tenants()) {
+      if (tenant.size_bytes() > largest.size_bytes()) largest = tenant;
+    }
+  }
+  return largest;
+}
+
+bool KeyUsage::HasTenants() const {
+  const std::vector<v1::TopicKeyUsage::Tenant> tenants = LargestTenants();
+  return std::any_of(tenants.begin(), tenants.end(),
+                     [](const auto& tenant) { return !tenant.name().empty(); });
+}
+
+double KeyUsage::TenantRatio() const {
+  if (tenant_limit == 0) return 0;
+  return static_cast<double>(LargestTenant().size_bytes()) / static_cast<double>(tenant_limit);
+}
+
+std::string KeyUsage::TenantLimitText() const {
+  return absl::StrCat(static_cast<int64_t>(100 * TenantRatio()), "% of tenant.bytes (",
+                      RoughSize(static_cast<double>(tenant_limit)), ")");
+}
+
 double KeyUsage::Ratio() const {
   return std::max(UsedShare(limit), Total().too_large() ? 1.0 : 0.0);
 }
@@ -140,18 +179,23 @@ std::string KeyUsage::LimitText() const {
   return absl::StrCat(share, leases ? " for leases" : " for tables", " on node ", limit_node);
 }
 
-std::vector<KeyUsage> MergeKeyUsage(const std::vector<v1::TopicKeyUsage>& reports) {
+std::vector<KeyUsage> MergeKeyUsage(const std::vector<v1::TopicKeyUsage>& reports,
+                                    const TenantLimits& tenant_limits) {
   std::map<uint64_t, KeyUsage> topics;
   for (const v1::TopicKeyUsage& report : reports) {
     if (report.has_nearest_limit()) AddKeyReport(report, &topics[report.topic_id()]);
   }
   std::vector<KeyUsage> merged;
   merged.reserve(topics.size());
-  for (auto& [id, usage] : topics) merged.push_back(std::move(usage));
-  std::stable_sort(merged.begin(), merged.end(), [](const KeyUsage& a, const KeyUsage& b) {
-    return std::make_pair(a.Ratio(), a.Total().size_bytes()) >
-           std::make_pair(b.Ratio(), b.Total().size_bytes());
-  });
+  for (auto& [id, usage] : topics) {
+    if (tenant_limits.contains(id)) usage.tenant_limit = tenant_limits.at(id);
+    merged.push_back(std::move(usage));
+  }
+  const auto rank = [](const KeyUsage& usage) {
+    return std::make_pair(std::max(usage.Ratio(), usage.TenantRatio()), usage.Total().size_bytes());
+  };
+  std::stable_sort(merged.begin(), merged.end(),
+                   [&](const KeyUsage& a, const KeyUsage& b) { return rank(a) > rank(b); });
   return merged;
 }
 
@@ -166,8 +210,9 @@ std::vector<KeyUsage> ReadKeyUsage(const std::optional<std::string>& topic,
       return IsCompactedTopic(answer.topic()) ? answer.keys().node_id() : 0;
     };
     const auto answers = AskNodesForKeys<v1::DescribeTopicResponse>(request, node_of, session);
+    if (answers.empty()) return {};
     for (const auto& [node, answer] : answers) reports.push_back(answer.keys());
-    return MergeKeyUsage(reports);
+    return MergeKeyUsage(reports, TenantLimitsOf({answers.begin()->second.topic()}));
   }
   const auto listed = session.admin.ListTopics(/*internal=*/false, {kKeyUsageTime, nullptr});
   if (!listed.ok() || std::none_of(listed.value().begin(), listed.value().end(), IsCompactedTopic))
@@ -181,7 +226,7 @@ std::vector<KeyUsage> ReadKeyUsage(const std::optional<std::string>& topic,
     const auto& own = answer.key_tables().topics();
     reports.insert(reports.end(), own.begin(), own.end());
   }
-  return MergeKeyUsage(reports);
+  return MergeKeyUsage(reports, TenantLimitsOf(listed.value()));
 }
 
 bool IsCompactedTopic(const Topic& topic) {
@@ -195,7 +240,8 @@ std::string KeyUsageLine(const KeyUsage& usage) {
       "keys of ", usage.topic, ": ", total.key_count(), " in ", usage.partitions.size(),
       usage.partitions.size() == 1 ? " loaded partition, " : " loaded partitions, ",
       RoughSize(static_cast<double>(total.size_bytes())), ", leases ", total.lease_count(),
-      ", watchers ", usage.watchers, "; nearest limit: ", usage.LimitText()));
+      ", watchers ", usage.watchers, "; nearest limit: ",
+      usage.TenantRatio() > usage.Ratio() ? usage.TenantLimitText() : usage.LimitText()));
 }
 
 Json KeyUsageJson(const KeyUsage& usage) {
@@ -204,13 +250,19 @@ Json KeyUsageJson(const KeyUsage& usage) {
   limit["nodeId"] = usage.limit_node;
   limit["ratio"] = usage.Ratio();
   limit["text"] = usage.LimitText();
-  return {{"topic", usage.topic},
-          {"loadedPartitionCount", usage.partitions.size()},
-          {"keyCount", absl::StrCat(total.key_count())},
-          {"sizeBytes", absl::StrCat(total.size_bytes())},
-          {"leaseCount", absl::StrCat(total.lease_count())},
-          {"watcherCount", absl::StrCat(usage.watchers)},
-          {"nearestLimit", std::move(limit)}};
+  Json json = {{"topic", usage.topic},
+               {"loadedPartitionCount", usage.partitions.size()},
+               {"keyCount", absl::StrCat(total.key_count())},
+               {"sizeBytes", absl::StrCat(total.size_bytes())},
+               {"leaseCount", absl::StrCat(total.lease_count())},
+               {"watcherCount", absl::StrCat(usage.watchers)},
+               {"nearestLimit", std::move(limit)}};
+  if (usage.tenant_limit > 0) {
+    json["tenantLimit"] = {{"limitBytes", absl::StrCat(usage.tenant_limit)},
+                           {"ratio", usage.TenantRatio()},
+                           {"text", usage.TenantLimitText()}};
+  }
+  return json;
 }
 
 }  // namespace quorum::client::quorumctl

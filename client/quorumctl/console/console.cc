@@ -13,8 +13,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "base/mutex.h"
-#include "base/system_clock.h"
+#include "client/cpp/keys/key_calls.h"
 #include "client/cpp/read/tail_cursor.h"
 #include "client/quorumctl/cli/roles.h"
 #include "client/quorumctl/cli/suggestion.h"
@@ -22,10 +21,9 @@
 #include "client/quorumctl/cluster/key_usage.h"
 #include "client/quorumctl/cluster/moves.h"
 #include "client/quorumctl/cluster/status_rows.h"
+#include "client/quorumctl/console/live_survey.h"
 #include "client/quorumctl/console/server.h"
-#include "client/quorumctl/consume/group_calls.h"
 #include "client/quorumctl/consume/group_lag.h"
-#include "client/quorumctl/consume/group_search.h"
 #include "client/quorumctl/diagnosis/findings.h"
 #include "client/quorumctl/diagnosis/survey.h"
 #include "client/read.h"
@@ -45,12 +43,12 @@ Access:
   - Do not share the URL, because any local user who has it can read what you can. Its secret
     changes at each start.
   - With ACLs, the console needs the observe role. It needs the read role to show a topic's records
-    or its consumer groups.
+    or keys, and to check a consumer group.
 
 The page:
   - The page polls every second, or less often if the cluster answers slowly. Unlike doctor, it does
     not recheck, so elections briefly appear as problems.
-  - The page looks for consumer groups only when you ask.
+  - The checks of consumer groups, tenants, histories and large packets repeat every 10 s.
   - Suggested commands carry the console's connection flags, but not its environment variables.
 
 Scripts:
@@ -82,10 +80,10 @@ struct Console : Command {
 
 // For each call, unless the user gives a time-out. A node waits 2 s for a missing leader.
 constexpr Duration kConsoleCallTime = std::chrono::seconds(4);
-// The page gives up after a minute.
-constexpr Duration kConsoleSearchTime = std::chrono::seconds(45);
 constexpr size_t kConsoleMovesMax = 20;
 constexpr size_t kConsolePartitionsOfFindingMax = 5;
+constexpr size_t kConsoleTenantsMax = 20;
+constexpr size_t kConsoleKeysMax = 20;
 constexpr int64_t kConsoleOffsetsMax = 100;
 constexpr int kConsoleHeadersMax = 8;
 // Of each key, value and header.
@@ -118,25 +116,67 @@ Json ConsoleTopics(const std::vector<StatusRow>& rows) {
   return all;
 }
 
-Json ConsoleFindings(const Survey& survey) {
+Json ConsoleBytes(const std::string& bytes) {
+  return {{"size", bytes.size()}, {"head", absl::Base64Escape(bytes.substr(0, kConsoleBytesMax))}};
+}
+
+Json ConsoleFindings(std::vector<Finding> findings) {
   Json all = Json::array();
-  for (Finding& finding : Diagnose(survey)) {
+  for (Finding& finding : findings) {
     finding.partitions.resize(std::min(finding.partitions.size(), kConsolePartitionsOfFindingMax));
     all.push_back(FindingJson(finding));
   }
   return all;
 }
 
-std::string ConsoleState(const Console& command, const Survey& survey) {
+Json ConsoleTenants(const Survey& inspected) {
+  Json all = Json::array();
+  for (const KeyUsage& usage : KeyUsageIn(inspected, inspected.tenant_limits)) {
+    if (!usage.HasTenants() || all.size() >= kConsoleTenantsMax) continue;
+    for (const v1::TopicKeyUsage::Tenant& tenant : usage.LargestTenants()) {
+      all.push_back({{"topic", usage.topic},
+                     {"name", ConsoleBytes(tenant.name())},
+                     {"keyCount", absl::StrCat(tenant.key_count())},
+                     {"sizeBytes", absl::StrCat(tenant.size_bytes())},
+                     {"limitBytes", absl::StrCat(usage.tenant_limit)}});
+    }
+  }
+  return all;
+}
+
+Json ConsoleGroup(const SurveyedGroup& group) {
+  const GroupLag& lag = group.lag;
+  Json json = GroupLagJson(lag);
+  json["ownersKnown"] = !lag.owners_error.has_value();
+  for (uint32_t index = 0; index < lag.partitions.size(); ++index) {
+    const PartitionLag& one = lag.partitions[index];
+    if (!one.is_measured() || one.behind == 0) continue;
+    Json& entry = json["partitions"][index];
+    entry["unreadOffset"] = absl::StrCat(one.unread.offset.value());
+    if (group.stalls_ms.contains(index))
+      entry["state"] = IsUnowned(lag, index) ? "unowned" : "stuck";
+  }
+  return json;
+}
+
+Json ConsoleInspection(const Survey& inspected) {
+  Json groups = Json::array();
+  for (const SurveyedGroup& group : inspected.groups->groups) groups.push_back(ConsoleGroup(group));
+  return {{"takenMs", inspected.taken_ms},
+          {"tenants", ConsoleTenants(inspected)},
+          {"groups", std::move(groups)},
+          {"unsearched", inspected.groups->unsearched}};
+}
+
+std::string ConsoleState(const Console& command, const Survey& survey, const Survey& inspected) {
+  if (const std::optional<Error> error = WhyNoVerdict(survey)) return ConsoleFailure(*error);
   Json nodes = Json::array();
-  bool any_report = false;
   for (const SurveyedNode& node : survey.nodes) {
     Json entry = {{"nodeId", node.entry.node_id()}};
     if (node.report.has_value()) {
       entry["report"] = ToJson(*node.report);
       // The page gets them merged.
       entry["report"].erase("keyTables");
-      any_report = true;
     } else {
       entry["error"] = node.error.has_value()
                            ? WhyLine(*node.error)
@@ -144,7 +184,6 @@ std::string ConsoleState(const Console& command, const Survey& survey) {
     }
     nodes.push_back(std::move(entry));
   }
-  if (survey.cluster_error.has_value() && !any_report) return ConsoleFailure(*survey.cluster_error);
   Json moves = Json::array();
   size_t move_count = 0;
   for (const StatusRow& row : survey.partitions) {
@@ -154,13 +193,15 @@ std::string ConsoleState(const Console& command, const Survey& survey) {
                      {"reason", row.quorum.move_reason()},
                      {"wait", row.quorum.plan_wait().text()}});
   }
-  Json state = {{"cluster", ToJson(survey.cluster)},
-                {"nodes", std::move(nodes)},
-                {"findings", ConsoleFindings(survey)},
-                {"moves", std::move(moves)},
-                {"moveCount", move_count},
+  const std::vector<Finding> findings = Diagnose(survey, inspected);
+  Json state = {{"cluster", ToJson(survey.cluster)}, {"nodes", std::move(nodes)},
+                {"verdict", VerdictOn(findings)},    {"findings", ConsoleFindings(findings)},
+                {"moves", std::move(moves)},         {"moveCount", move_count},
                 {"connection", command.connection}};
-  for (const KeyUsage& usage : KeyUsageIn(survey)) state["keys"].push_back(KeyUsageJson(usage));
+  for (const KeyUsage& usage : KeyUsageIn(survey, inspected.tenant_limits)) {
+    state["keys"].push_back(KeyUsageJson(usage));
+  }
+  if (inspected.groups.has_value()) state["inspection"] = ConsoleInspection(inspected);
   // A cluster always has the partition of its metadata log.
   if (!survey.partitions.empty()) state["topics"] = ConsoleTopics(survey.partitions);
   return ConsoleValue(std::move(state));
@@ -188,10 +229,6 @@ std::string ConsolePartition(console::Query query, const Admin& admin, const Cal
   }
   return ConsoleValue(
       {{"topicId", topic_id}, {"state", StateName(row)}, {"quorum", ToJson(row.quorum)}});
-}
-
-Json ConsoleBytes(const std::string& bytes) {
-  return {{"size", bytes.size()}, {"head", absl::Base64Escape(bytes.substr(0, kConsoleBytesMax))}};
 }
 
 Json ConsoleRecord(const TailRecord& taken) {
@@ -246,26 +283,30 @@ std::string ConsoleOwners(console::Query query, const Admin& admin, const CallOp
   return owners.ok() ? ConsoleValue(ToJson(owners.value())) : ConsoleFailure(owners.error());
 }
 
-std::string ConsoleGroups(const QuorumClient& client, const CallOptions& call) {
-  GroupCalls calls(client, call.timeout, SystemClock().Now() + kConsoleSearchTime);
-  FoundGroups found = FindGroups(calls);
-  Json unsearched = Json::array();
-  for (const FoundGroups::Failure& failure : found.failures) {
-    if (failure.topic.empty()) return ConsoleFailure(failure.error);
-    unsearched.push_back(failure.topic);
+// The first keys of a tenant, whose name comes in base64.
+std::string ConsoleKeys(console::Query query, const QuorumClient& client, const CallOptions& call) {
+  std::string tenant;
+  if (!absl::Base64Unescape(query["tenant"], &tenant) || tenant.empty()) {
+    return ConsoleMistake("keys need a topic, and a tenant in base64");
   }
-  MeasureGroups(calls, /*with_owners=*/true, &found.groups);
-  Json groups = Json::array();
-  for (const GroupLag& lag : found.groups) {
-    groups.push_back(GroupLagJson(lag));
-    groups.back()["ownersKnown"] = !lag.owners_error.has_value();
-    for (size_t i = 0; i < lag.partitions.size(); ++i) {
-      if (!lag.partitions[i].is_measured() || lag.partitions[i].behind == 0) continue;
-      groups.back()["partitions"][i]["unreadOffset"] =
-          absl::StrCat(lag.partitions[i].unread.offset.value());
+  v1::ListRequest request;
+  request.set_binary_prefix(tenant + "/");
+  request.set_page_size(kConsoleKeysMax);
+  Json keys = Json::array();
+  const auto take = [&keys](const v1::ListResponse& page) {
+    for (const v1::KeyEntry& entry : page.entries()) {
+      if (keys.size() == kConsoleKeysMax) break;
+      keys.push_back(
+          {{"key", ConsoleBytes(KeyOf(entry))}, {"value", ConsoleBytes(ValueOf(entry))}});
     }
-  }
-  return ConsoleValue({{"groups", std::move(groups)}, {"unsearched", std::move(unsearched)}});
+    return keys.size() < kConsoleKeysMax;
+  };
+  const auto error =
+      KeyCalls(client.core(), query["topic"], std::nullopt).List(request, call, take);
+  if (error.has_value()) return ConsoleFailure(*error);
+  return ConsoleValue(
+      {{"entries", std::move(keys)},
+       {"command", Suggest("list", {query["topic"]}, {"--prefix=" + tenant + "/"})}});
 }
 
 ExitCode Console::Run(Session& session) {
@@ -276,18 +317,17 @@ ExitCode Console::Run(Session& session) {
     return session.Fail(CallKind::kRead, "console", first.error(), "quorumctl doctor");
   }
   const CallOptions call{session.wait_limit.value_or(kConsoleCallTime), nullptr};
-  Mutex surveying;
-  Surveyor surveyor(session.options);
+  console::LiveSurvey live(session.options, call.timeout);
   const auto state = [&](const console::Query&) {
-    MutexLock lock(&surveying);
-    return ConsoleState(*this, surveyor.Take({call.timeout}));
+    const console::LiveSurvey::Surveys surveys = live.Take();
+    return ConsoleState(*this, surveys.current, *surveys.inspected);
   };
   using console::Query;
   const console::JsonHandlers answers = {
       {"state", state},
       {"partition", [&](Query q) { return ConsolePartition(std::move(q), session.admin, call); }},
       {"records", [&](Query q) { return ConsoleRecords(std::move(q), session.client, call); }},
-      {"groups", [&](const Query&) { return ConsoleGroups(session.client, call); }},
+      {"keys", [&](Query q) { return ConsoleKeys(std::move(q), session.client, call); }},
       {"owners", [&](Query q) { return ConsoleOwners(std::move(q), session.admin, call); }}};
   const absl::Status status = console::Serve(port, answers, [&](const std::string& url) {
     if (session.streams.err_is_terminal) {

@@ -187,6 +187,7 @@ PartitionLag MeasurePartition(const GroupCalls& calls, const Topic& input, const
   }
   lag.stored = key.value().value;
   lag.version = key.value().version;
+  lag.stored_ms = key.value().timestamp_ms;
   return lag;
 }
 

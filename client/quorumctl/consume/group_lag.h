@@ -28,6 +28,8 @@ struct PartitionLag {
   // The group's value for the input, and its version. Empty if there is none.
   std::optional<std::string> stored;
   std::string version;
+  // When that value was stored, in milliseconds since 1970; 0 if there is none.
+  int64_t stored_ms = 0;
   // Empty if no value is stored, or if the value is no position.
   std::optional<GroupPosition> position;
   // Why the position is gone.

@@ -169,10 +169,14 @@ FoundGroups FindGroups(GroupCalls& calls, const std::string& input, const std::s
   ReadableTopics topics;
   std::vector<Candidate> candidates;
   for (const Topic& topic : listed.value()) {
-    if (!MayReadTopic(caller, topic.name())) continue;
-    topics[topic.name()] = &topic;
     const bool is_wanted = group.empty() || topic.name() == group;
-    if (is_wanted && !FindGroupFault(topic).has_value()) candidates.push_back({&topic});
+    const bool is_candidate = is_wanted && !FindGroupFault(topic).has_value();
+    if (MayReadTopic(caller, topic.name())) {
+      topics[topic.name()] = &topic;
+      if (is_candidate) candidates.push_back({&topic});
+    } else if (is_candidate) {
+      ++found.unreadable_count;
+    }
   }
   calls.ForEach(candidates.size(), [&](size_t at) {
     Candidate& one = candidates[at];

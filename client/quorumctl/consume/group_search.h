@@ -12,6 +12,7 @@
 
 #pragma once
 
+#include <cstddef>
 #include <string>
 #include <vector>
 
@@ -31,6 +32,8 @@ struct FoundGroups {
   // Sorted by group, and then by input. They are not measured yet.
   std::vector<GroupLag> groups;
   std::vector<Failure> failures;
+  // The topics that may be groups, but that the caller may not read.
+  size_t unreadable_count = 0;
 };
 
 // An empty `input` or `group` stands for any. Topics that the caller may not read are skipped.

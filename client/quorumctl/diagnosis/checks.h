@@ -33,13 +33,18 @@ void CheckDiskSpace(const Survey& survey, Findings* found);
 void CheckCertificates(const Survey& survey, Findings* found);
 // Must follow the other checks, because it skips nodes that already have a finding.
 void CheckReadiness(const Survey& survey, Findings* found);
-// Must be the last check, because it replaces the findings whose advice cannot help.
+// Must follow the checks of nodes and partitions, because it replaces the findings whose advice
+// cannot help.
 void CheckRestoredDisks(const Survey& survey, Findings* found);
 
 // checks_of_keys.cc
 void CheckKeyTables(const Survey& survey, Findings* found);
 void CheckLeases(const Survey& survey, Findings* found);
+void CheckTenants(const Survey& survey, Findings* found);
 void CheckHistories(const Survey& survey, Findings* found);
+
+// checks_of_groups.cc
+void CheckGroups(const Survey& survey, Findings* found);
 
 // checks_of_links.cc
 void CheckReachability(const Survey& survey, Findings* found);

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/text/shown.h"
@@ -22,6 +23,7 @@ namespace {
 // As in the alert QuorumKeyLimitNear.
 constexpr double kKeyLimitNear = 0.8;
 constexpr size_t kFullLeaseTopicsMax = 10;
+constexpr size_t kFullTenantTopicsMax = 10;
 constexpr char kKeysHeading[] = "Keys do not fit the memory";
 
 // The end of a summary. `partition` confines it to that one.
@@ -133,6 +135,32 @@ void CheckLeases(const Survey& survey, Findings* found) {
   }
   for (const auto& [node, usage] : largest) {
     AddFullLeases(usage, "raise --table-memory, or delete keys", found).nodes.push_back(node);
+  }
+}
+
+void CheckTenants(const Survey& survey, Findings* found) {
+  size_t named = 0;
+  for (const KeyUsage& usage : KeyUsageIn(survey, survey.tenant_limits)) {
+    if (usage.TenantRatio() <= kKeyLimitNear || ++named > kFullTenantTopicsMax) continue;
+    Finding& finding = AddFinding(found, Severity::kWarning, "room", "");
+    const auto limit = static_cast<double>(usage.tenant_limit);
+    size_t count = 0;
+    for (const auto& [index, table] : usage.partitions) {
+      const auto near = absl::c_count_if(table.largest_tenants(), [&](const auto& tenant) {
+        return static_cast<double>(tenant.size_bytes()) > kKeyLimitNear * limit;
+      });
+      if (near > 0) finding.partitions.push_back({usage.topic, index});
+      count += static_cast<size_t>(near);
+    }
+    // A bundle has no names.
+    const std::string name = usage.LargestTenant().name();
+    finding.summary = absl::StrCat(
+        name.empty() ? "a tenant" : "the tenant " + text::Shown(name) + "/", " of topic ",
+        usage.topic, " uses ", usage.TenantLimitText(),
+        usage.TenantRatio() >= 1 ? ", so its" : "; at the limit, its", " new keys are refused",
+        count > 1 ? absl::StrCat("; at least ", count, " tenants are above 80%") : "");
+    finding.Advise("raise tenant.bytes, or have the tenant delete keys",
+                   Suggest("topic describe", {usage.topic}), kKeysHeading);
   }
 }
 

@@ -3,25 +3,19 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
-#include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <optional>
 #include <string>
 #include <system_error>
 #include <utility>
 #include <vector>
 
-#include "absl/strings/str_cat.h"
 #include "base/system_clock.h"
 #include "client/quorumctl/cli/file.h"
-#include "client/quorumctl/cli/handshake.h"
 #include "client/quorumctl/cli/suggestion.h"
 #include "client/quorumctl/cli/verb.h"
 #include "client/quorumctl/cli/waiting.h"
-#include "client/quorumctl/consume/group_calls.h"
-#include "client/quorumctl/consume/group_lag.h"
-#include "client/quorumctl/consume/group_search.h"
-#include "client/quorumctl/diagnosis/checks.h"
 #include "client/quorumctl/diagnosis/doctor_report.h"
 #include "client/quorumctl/diagnosis/findings.h"
 #include "client/quorumctl/diagnosis/survey.h"
@@ -38,12 +32,13 @@ Examples:
 
 Checks:
   - The checks cover nodes, versions, clock skew, fsync latency, free space, links in both
-    directions, racks, partitions, certificates, and histories that history.bytes ends early.
+    directions, racks, partitions, certificates, the limits on keys and tenants, histories that
+    history.bytes ends early, and consumer groups.
   - The command is read-only, and needs the observe role.
   - If a problem may be transient, the command rechecks after 3.5 s, to ignore leader elections.
   - Behind mapped ports, list every node in --bootstrap.
-  - For up to 3 s, the command looks for consumer groups that you may read, and notes gone
-    positions. quorumctl lag searches without that limit.
+  - For up to 5 s (--timeout), the command checks the consumer groups that you may read. A group is
+    stuck if it cannot consume a partition, or if a member has made no progress there for a minute.
 
 Output:
   - -o json prints verdict, findings, cluster and nodes.
@@ -52,7 +47,7 @@ Output:
 
 Exit codes:
   - 10 for a warning or worse, and otherwise 11 if a check was skipped.
-  - 0 for notes, such as a replication factor below 3, a full producer table or a gone position.)";
+  - 0 for notes, such as a replication factor below 3, or a consumer group without a member.)";
 
 struct Doctor : Command {
   std::optional<std::string> bundle;
@@ -66,9 +61,6 @@ struct Doctor : Command {
 
 // A node asks its peers each second and waits for 2 s, and an election is over by then too.
 constexpr Duration kSettleTime = std::chrono::milliseconds(3500);
-// A handshake with a silent address takes seconds.
-constexpr size_t kExplainedNodesMax = 3;
-constexpr Duration kGroupSearchTime = std::chrono::seconds(3);
 
 // True if a finding may be the transient effect of a start, a stop or an election.
 bool MayBeTransient(const std::vector<Finding>& findings) {
@@ -78,9 +70,8 @@ bool MayBeTransient(const std::vector<Finding>& findings) {
   });
 }
 
-Survey TakeSettledSurvey(const SurveyOptions& options, const Session& session) {
+Survey TakeSettledSurvey(Surveyor& surveyor, const SurveyOptions& options, const Session& session) {
   const SystemClock clock;
-  Surveyor surveyor(session.options);
   const MonoTime settled = clock.Now() + kSettleTime;
   session.ShowProgress("querying the nodes", 0, 2);
   Survey survey = surveyor.Take(options);
@@ -88,45 +79,6 @@ Survey TakeSettledSurvey(const SurveyOptions& options, const Session& session) {
   session.ShowProgress("rechecking, because a problem may be transient", 1, 2);
   PauseFor(settled - clock.Now());
   return surveyor.Take(options);
-}
-
-// A node whose certificate has expired looks like one that is down.
-void ExplainHandshakes(const Session& session, Survey* survey) {
-  size_t tried = 0;
-  for (SurveyedNode& node : survey->nodes) {
-    if (!node.error.has_value() || node.error->unreached.empty()) continue;
-    if (++tried > kExplainedNodesMax) return;
-    const auto fault = DiagnoseHandshake({node.address}, session.options.credentials.get());
-    if (fault.has_value()) absl::StrAppend(&node.error->message, "; ", fault->cause);
-  }
-}
-
-// A group's trouble is not the cluster's. So it is only a note, and a failed search is no finding.
-void NoteStuckGroups(const Session& session, std::vector<Finding>* findings) {
-  GroupCalls calls(session.client, kGroupSearchTime, SystemClock().Now() + kGroupSearchTime);
-  FoundGroups found = FindGroups(calls);
-  MeasureGroups(calls, /*with_owners=*/false, &found.groups);
-  for (const GroupLag& lag : found.groups) {
-    std::vector<PartitionName> stuck;
-    LagState worst = LagState::kCurrent;
-    for (uint32_t index = 0; index < lag.input.partition_count(); ++index) {
-      const LagState state = lag.partitions[index].state();
-      worst = std::max(worst, state);
-      if (state >= LagState::kUncovered) stuck.push_back({lag.input.name(), index});
-    }
-    if (stuck.empty()) continue;
-    const char* const cause = worst == LagState::kBlocked ? "no member can read "
-                              : worst == LagState::kGone  ? "its position is gone in "
-                                                          : "it lacks ";
-    Finding& note = AddFinding(
-        findings, Severity::kNote, "groups",
-        absl::StrCat("the consumer group ", lag.group.name(), " is stuck, because ", cause,
-                     Counted(stuck.size(), "partition"), " of ", lag.input.name()));
-    note.Advise("see why, and how to go on",
-                Suggest("lag", {lag.input.name()}, {"--group=" + lag.group.name()}),
-                "A consumer group is stuck");
-    note.partitions = std::move(stuck);
-  }
 }
 
 // The commands of JSON stay without the connection, because scripts add their own.
@@ -138,14 +90,25 @@ std::vector<Finding> ForPasting(std::vector<Finding> findings, const Session& se
   return findings;
 }
 
-// A bundle holds no key, and the name of a tenant is the start of one.
-void ForgetTenants(Survey* survey) {
+void ForEachKeyTable(Survey* survey,
+                     const std::function<void(v1::TopicKeyUsage::Partition&)>& change) {
   for (SurveyedNode& node : survey->nodes) {
     if (!node.report.has_value() || !node.report->has_key_tables()) continue;
     for (v1::TopicKeyUsage& topic : *node.report->mutable_key_tables()->mutable_topics()) {
-      for (auto& partition : *topic.mutable_partitions()) partition.clear_largest_tenants();
+      for (auto& table : *topic.mutable_partitions()) change(table);
     }
   }
+}
+
+// A bundle holds no key, and the name of a tenant is the start of one. Returns the findings without
+// these names, for which the sizes of the tenants are still needed.
+std::vector<Finding> ForgetTenants(Survey* survey) {
+  ForEachKeyTable(survey, [](v1::TopicKeyUsage::Partition& table) {
+    for (auto& tenant : *table.mutable_largest_tenants()) tenant.clear_name();
+  });
+  std::vector<Finding> findings = Diagnose(*survey);
+  ForEachKeyTable(survey, &v1::TopicKeyUsage::Partition::clear_largest_tenants);
+  return findings;
 }
 
 std::optional<Error> WriteBundle(const std::string& path, const Survey& survey,
@@ -173,34 +136,21 @@ ExitCode Doctor::Run(Session& session) {
   options.timeout = session.wait_limit.value_or(options.timeout);
   options.with_details = bundle.has_value();
   options.with_large_probes = true;
-  options.with_histories = true;
-  Survey survey = TakeSettledSurvey(options, session);
+  Surveyor surveyor(session.options);
+  Survey survey = TakeSettledSurvey(surveyor, options, session);
   session.ClearProgress();
-  if (survey.cluster_error.has_value() && survey.nodes.empty()) {
-    return session.Fail(CallKind::kRead, "doctor", *survey.cluster_error, "quorumctl status");
+  if (const std::optional<Error> error = WhyNoVerdict(survey)) {
+    return session.Fail(CallKind::kRead, "doctor", *error, "quorumctl status");
   }
-  const auto denied = [](const SurveyedNode& n) {
-    return n.error.has_value() && IsDenial(*n.error);
-  };
-  if (!survey.nodes.empty() && std::all_of(survey.nodes.begin(), survey.nodes.end(), denied)) {
-    return session.Fail(CallKind::kRead, "doctor", *survey.nodes[0].error, "quorumctl status");
-  }
-  ExplainHandshakes(session, &survey);
-  std::vector<Finding> of_groups;
-  if (!survey.cluster_error.has_value()) NoteStuckGroups(session, &of_groups);
-  const auto diagnose = [&] {
-    std::vector<Finding> all = Diagnose(survey);
-    all.insert(all.end(), of_groups.begin(), of_groups.end());
-    return all;
-  };
-  const std::vector<Finding> findings = diagnose();
+  surveyor.Inspect(options.timeout, &survey);
+  const std::vector<Finding> findings = Diagnose(survey);
   session.streams.out << (session.json ? Line(DoctorJson(survey, findings, /*with_details=*/false))
                                        : DoctorText(survey, ForPasting(findings, session),
                                                     session.streams.out_has_colour))
                       << std::flush;
   if (!bundle.has_value()) return DoctorExitCode(findings);
-  ForgetTenants(&survey);
-  if (const auto error = WriteBundle(*bundle, survey, diagnose(), session)) {
+  const std::vector<Finding> nameless = ForgetTenants(&survey);
+  if (const auto error = WriteBundle(*bundle, survey, nameless, session)) {
     session.Explain("the bundle was not written", error->message, "name another file");
     return ExitCode::kFailed;
   }

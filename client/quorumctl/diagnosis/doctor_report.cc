@@ -69,19 +69,13 @@ size_t CountOf(Severity severity, const std::vector<Finding>& findings) {
       findings.begin(), findings.end(), [&](const Finding& f) { return f.severity == severity; }));
 }
 
-const char* VerdictOn(const std::vector<Finding>& findings) {
-  if (CountOf(Severity::kCritical, findings) > 0) return "critical";
-  if (CountOf(Severity::kWarning, findings) > 0) return "warning";
-  return CountOf(Severity::kUnchecked, findings) > 0 ? "incomplete" : "healthy";
-}
-
 std::string LastLineOfDoctor(const std::vector<Finding>& findings) {
   const size_t critical = CountOf(Severity::kCritical, findings);
   const size_t problems = critical + CountOf(Severity::kWarning, findings);
   const bool whole = CountOf(Severity::kUnchecked, findings) == 0;
   if (problems == 0 && whole) {
     return "no problem in nodes, versions, clocks, fsync latency, disk space, links, racks, "
-           "partitions or certificates";
+           "partitions, certificates, tenants or consumer groups";
   }
   return absl::StrCat(problems == 0 ? "no problem found" : Counted(problems, "problem"),
                       critical == 0 ? "" : absl::StrCat(", ", critical, " critical"),

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstddef>
+#include <initializer_list>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -12,19 +13,31 @@
 
 namespace quorum::client::quorumctl {
 
-std::vector<Finding> Diagnose(const Survey& survey) {
+std::vector<Finding> Diagnose(const Survey& survey) { return Diagnose(survey, survey); }
+
+std::vector<Finding> Diagnose(const Survey& survey, const Survey& inspected) {
   Findings found;
+  const auto run = [&](const Survey& on, std::initializer_list<decltype(&CheckLinks)> checks) {
+    for (const auto check : checks) check(on, &found);
+  };
   // Causes come before their effects.
-  for (const auto check :
-       {CheckReachability, CheckLinks, CheckLargePackets, CheckPacketLoss, CheckDiskSpace,
-        CheckKeyTables, CheckLeases, CheckHistories, CheckFsyncs, CheckCertificates, CheckClocks,
-        CheckLogTimes, CheckVersions, CheckSnapshots, CheckPartitions, CheckReplication, CheckRacks,
-        CheckReadiness, CheckRestoredDisks}) {
-    check(survey, &found);
-  }
+  run(survey, {CheckReachability, CheckLinks});
+  run(inspected, {CheckLargePackets});
+  run(survey, {CheckPacketLoss, CheckDiskSpace, CheckKeyTables, CheckLeases, CheckFsyncs,
+               CheckCertificates, CheckClocks, CheckLogTimes, CheckVersions, CheckSnapshots,
+               CheckPartitions, CheckReplication, CheckRacks, CheckReadiness, CheckRestoredDisks});
+  run(inspected, {CheckTenants, CheckHistories, CheckGroups});
   std::stable_sort(found.begin(), found.end(),
                    [](const Finding& a, const Finding& b) { return a.severity < b.severity; });
   return found;
+}
+
+const char* VerdictOn(const std::vector<Finding>& findings) {
+  constexpr std::array kVerdicts = {"critical", "warning", "incomplete", "healthy"};
+  static_assert(kVerdicts.size() == static_cast<size_t>(Severity::kNote) + 1);
+  Severity worst = Severity::kNote;
+  for (const Finding& finding : findings) worst = std::min(worst, finding.severity);
+  return kVerdicts.at(static_cast<size_t>(worst));
 }
 
 Finding& AddFinding(Findings* found, Severity severity, const char* check, std::string summary,

@@ -55,6 +55,11 @@ inline constexpr char kTroubleshootingPage[] = "docs/operations/troubleshooting.
 // The worst findings come first. A healthy cluster has none, or only notes. One survey is enough,
 // because the nodes report their recent fsyncs.
 std::vector<Finding> Diagnose(const Survey& survey);
+// The same, but large probes and the results of Surveyor::Inspect come from an earlier survey.
+std::vector<Finding> Diagnose(const Survey& survey, const Survey& inspected);
+
+// "critical", "warning", "incomplete" or "healthy". Notes do not count.
+const char* VerdictOn(const std::vector<Finding>& findings);
 
 // "critical", "warning", "unchecked" or "note".
 const char* SeverityName(Severity severity);

@@ -125,14 +125,29 @@ std::vector<const SurveyedNode*> BestConnected(const Survey& survey) {
 
 }  // namespace
 
-std::vector<KeyUsage> KeyUsageIn(const Survey& survey) {
+void SurveyedNode::Explain(const std::string& fault) {
+  if (fault.empty() || !error.has_value() || error->unreached.empty()) return;
+  handshake_fault = fault;
+  absl::StrAppend(&error->message, "; ", fault);
+}
+
+std::vector<KeyUsage> KeyUsageIn(const Survey& survey, const TenantLimits& tenant_limits) {
   std::vector<v1::TopicKeyUsage> reports;
   for (const SurveyedNode& node : survey.nodes) {
     if (!node.report.has_value()) continue;
     const auto& own = node.report->key_tables().topics();
     reports.insert(reports.end(), own.begin(), own.end());
   }
-  return MergeKeyUsage(reports);
+  return MergeKeyUsage(reports, tenant_limits);
+}
+
+std::optional<Error> WhyNoVerdict(const Survey& survey) {
+  bool all_deny = !survey.nodes.empty();
+  for (const SurveyedNode& node : survey.nodes) {
+    if (node.report.has_value()) return std::nullopt;
+    all_deny &= node.error.has_value() && IsDenial(*node.error);
+  }
+  return all_deny ? survey.nodes.front().error : survey.cluster_error;
 }
 
 Surveyor::Surveyor(ClientOptions options)
@@ -155,10 +170,6 @@ Survey Surveyor::Take(const SurveyOptions& options) {
   AskControllerAgain(options, &survey);
   if (options.with_large_probes) ProbeLinks(options, &survey);
   if (options.with_partitions) AskPartitions(options, &survey);
-  if (options.with_histories) {
-    survey.short_histories =
-        FindShortHistories(Admin(client_), survey.partitions, {options.timeout, nullptr});
-  }
   return survey;
 }
 

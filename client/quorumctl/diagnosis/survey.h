@@ -25,6 +25,7 @@
 #include "client/quorum_client.h"
 #include "client/quorumctl/cluster/key_usage.h"
 #include "client/quorumctl/cluster/status_rows.h"
+#include "client/quorumctl/diagnosis/group_survey.h"
 #include "client/quorumctl/diagnosis/short_histories.h"
 
 namespace quorum::client::quorumctl {
@@ -35,6 +36,8 @@ struct SurveyedNode {
   const std::string& version() const {
     return report.has_value() ? report->software_version() : entry.software_version();
   }
+  // Adds the cause of a failed TLS handshake, if there is one, to the error of an unreached node.
+  void Explain(const std::string& fault);
 
   // Its registration in the cluster metadata.
   ClusterDescription::Node entry;
@@ -44,6 +47,8 @@ struct SurveyedNode {
   // A node that was queried has one of these two.
   std::optional<v1::DescribeNodeResponse> report;
   std::optional<Error> error;
+  // The argument of Explain.
+  std::string handshake_fault;
   // It has stopped answering this Surveyor so recently that other nodes may not have noticed.
   bool has_just_stopped = false;
   // The clock of the node minus that of this process. It may be wrong by `clock_uncertainty` in
@@ -64,14 +69,20 @@ struct Survey {
   // `partitions` is empty if `partitions_error` is set. Otherwise it is sorted by SortRows.
   std::optional<Error> partitions_error;
   std::vector<StatusRow> partitions;
-  // Only with SurveyOptions::with_histories.
-  std::vector<ShortHistory> short_histories;
   // The validity periods of the certificates in the caller's own TLS directory.
   tls::Validities own_certificates;
+
+  // Only after Surveyor::Inspect, and only without a `cluster_error`.
+  std::vector<ShortHistory> short_histories;
+  TenantLimits tenant_limits;
+  std::optional<GroupSurvey> groups;
 };
 
 // The keys that the nodes of the survey report.
-std::vector<KeyUsage> KeyUsageIn(const Survey& survey);
+std::vector<KeyUsage> KeyUsageIn(const Survey& survey, const TenantLimits& tenant_limits = {});
+
+// The failure that leaves nothing to diagnose: no node answers, or each one denies the caller.
+std::optional<Error> WhyNoVerdict(const Survey& survey);
 
 struct SurveyOptions {
   // For each of the three steps: the cluster, the nodes together, and each call for partitions.
@@ -83,8 +94,6 @@ struct SurveyOptions {
   bool with_large_probes = false;
   // Limits `partitions` to one topic.
   std::optional<std::string> topic = std::nullopt;
-  // Needs `with_partitions`, and costs a call for each topic whose history is full.
-  bool with_histories = false;
 };
 
 // Keeps its connections from one survey to the next.
@@ -93,6 +102,10 @@ class Surveyor {
   explicit Surveyor(ClientOptions options);
 
   Survey Take(const SurveyOptions& options);
+
+  // Adds the costly parts to this Surveyor's last survey: the faults of TLS handshakes, histories,
+  // tenants and consumer groups. `timeout` is for each call, and for all calls about groups.
+  void Inspect(Duration timeout, Survey* survey);
 
  private:
   const QuorumClient& ClientOf(const std::string& address);

@@ -2,34 +2,28 @@
 
 usage: console_test.py QUORUMD QUORUMCTL
 
-The cases share one cluster and one page, and run in the order of their numbers. With
-QUORUM_SCREENSHOTS=DIR, each case leaves a picture of the page there.
+The cases share one cluster and one page, and run in the order of their numbers.
 """
 
 import contextlib
-import http.client
 import json
-import os
 import re
 import signal
 import subprocess
 import threading
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 from urllib.parse import urlsplit
 
 import case_report
 from browser import Browser
+from console_case import MARKUP, PATIENT, ConsoleCase, get
 from gate_support import call
 from local_cluster import WAIT_SECONDS, free_port, preloading, wait_until
-from quorumctl_case import QUORUMD, QuorumctlCase
+from quorumctl_case import QUORUMD
 from secure_cluster import DAY, SecureCluster
 from stub_member import StubMember
 from tls_support import copy_files
-
-MARKUP = "<img src=x onerror=alert(1)>"
-PATIENT = f"--timeout={WAIT_SECONDS}s"
 
 
 class RackedCluster(SecureCluster):
@@ -47,19 +41,8 @@ class RackedCluster(SecureCluster):
         return [f"--rack=zone-{node}", *super().serve_flags(node)]
 
 
-def get(url: str, method: str = "GET", **headers: str) -> tuple[int, Any, str]:
-    """Returns the status, the headers and the body."""
-    parts = urlsplit(url)
-    connection = http.client.HTTPConnection(parts.netloc, timeout=WAIT_SECONDS)
-    with contextlib.closing(connection):
-        connection.request(method, url.removeprefix(f"http://{parts.netloc}"), headers=headers)
-        answer = connection.getresponse()
-        return answer.status, answer.headers, answer.read().decode()
-
-
-class ConsoleTest(QuorumctlCase):
+class ConsoleTest(ConsoleCase):
     cluster: RackedCluster
-    page: Browser
     console: subprocess.Popen[str]
     url: str
     patient_url: str
@@ -80,74 +63,6 @@ class ConsoleTest(QuorumctlCase):
         cls.patient_url = cls.start_console(PATIENT)[1]
         cls.page = cls.enterClassContext(Browser(cls.folder / "browser"))
         cls.page.open(cls.url)
-
-    @classmethod
-    def start_console(cls, flags: str = "") -> tuple[subprocess.Popen[str], str]:
-        console = cls.spawn(f"console {flags}")
-        url = console.stdout.readline().strip()
-        assert url, console.stderr.read()
-        return console, url
-
-    @classmethod
-    def insist(cls, line: str) -> None:
-        """For a command that is refused until the last change has reached all nodes."""
-        wait_until(line, lambda: cls.ctl(line, None).returncode == 0, pause=0.2)
-
-    def tearDown(self) -> None:
-        self.photograph("")
-        self.assertEqual(self.page.complaints, [])
-
-    def see(self, selector: str, pattern: str) -> re.Match[str]:
-        """Waits until the text of such an element matches."""
-        try:
-            return wait_until("", lambda: re.search(pattern, self.page.text(selector)),
-                              pause=0.2)
-        except AssertionError:
-            self.fail(f"{selector} never shows {pattern}. The page: {self.page.text('body')}")
-
-    def see_problem(self, check: str, words: str) -> None:
-        """The problem must have a command. The tests of doctor check which."""
-        self.see(f"#problems [data-check={check}]:has(.command code)", f"(?i){words}.* Copy")
-
-    def choose(self, partition: str) -> None:
-        self.page.run(f"location.hash = '{partition}'")
-        self.see("#partition h2", f"^{partition}$")
-
-    def find_groups(self) -> None:
-        self.page.run("document.querySelector('#find-groups').click()")
-        self.see("#find-groups", "Search again")
-
-    def count_requests(self, name: str) -> int:
-        loaded = self.page.run("performance.getEntriesByType('resource').map((e) => e.name)")
-        return sum(f"/{name}?" in url for url in loaded)
-
-    def is_in_view(self, selector: str) -> bool:
-        return self.page.run(f"""{{
-            const {{ top, bottom }} = document.querySelector("{selector}").getBoundingClientRect();
-            top >= 0 && bottom <= innerHeight }}""")
-
-    def photograph(self, name: str) -> None:
-        if folder := os.environ.get("QUORUM_SCREENSHOTS"):
-            self.page.photograph(Path(folder, f"{self._testMethodName}{name}.png"))
-
-    @contextlib.contextmanager
-    def narrow_window(self) -> Iterator[None]:
-        self.page.resize(360, 740)
-        try:
-            yield
-            self.photograph("_narrow")
-        finally:
-            self.page.resize(1440, 1000)
-
-    def assert_nothing_overflows(self, selector: str) -> None:
-        with self.narrow_window():
-            self.page.run(f"document.querySelector('{selector}').scrollIntoView()")
-            wait_until("the map has its new width", lambda: self.page.run(
-                "document.querySelector('canvas').width < innerWidth"))
-            self.assertEqual(self.page.run(f"""
-                [...document.querySelectorAll('html, {selector}')]
-                  .filter((one) => one.scrollWidth > one.clientWidth).map((one) => one.innerText)
-                """), [])
 
     @contextlib.contextmanager
     def calls_held(self) -> Iterator[None]:
@@ -218,6 +133,8 @@ class ConsoleTest(QuorumctlCase):
             ("partition?partition=%FF:0", ""),
             ("records?partition=orders:0&start=0&end=101", "short range"),
             ("records?partition=orders:0&start=-9223372036854775808&end=1", "short range"),
+            ("keys?topic=orders&tenant=%25", "base64"),
+            ("keys?topic=gone&tenant=YQ==", "UNKNOWN_TOPIC_OR_PARTITION"),
             ("owners?topic=gone", "UNKNOWN_TOPIC_OR_PARTITION"),
         ]:
             with self.subTest(question):
@@ -239,8 +156,6 @@ class ConsoleTest(QuorumctlCase):
         self.assertIn('"currentVoters"', get(url + "partition?partition=orders:0")[2])
         records = json.loads(get(url + "records?partition=orders:0&start=0&end=1")[2])
         self.assertTrue(records["denied"])
-        self.assertEqual(json.loads(get(url + "groups")[2])["value"],
-                         {"groups": [], "unsearched": []})
         self.addCleanup(self.page.open, self.url)
         self.page.open(url)
         self.see("#records", "ACCESS_DENIED")
@@ -323,10 +238,22 @@ class ConsoleTest(QuorumctlCase):
         self.page.run("document.querySelector('#filter').focus()")
         self.page.press(*"single:2")
         self.assertEqual(self.page.text("#partition h2"), "single:2")
-        self.see("#legend", "^3 healthy 1 topic$")
+        self.see("#legend", "^3 healthy Press Enter to go to single:2$")
         self.photograph("_found")
         self.page.press("0")
-        self.see("#legend", "^The last partition of this topic is 2")
+        self.see("#legend", "^This topic has the partitions 0 to 2")
+        self.assertEqual(self.page.text("#partition, #records, #owners").strip(), "")
+        self.photograph("_missed")
+        for words, found in (("single: 1", "single:1"), ("Orders :3", "orders:3")):
+            self.page.run("document.querySelector('#filter').select()")
+            self.page.press(*words)
+            self.assertEqual(self.page.text("#partition h2"), found)
+        with self.narrow_window(400):
+            self.page.run("document.querySelector('#legend').scrollIntoView({ block: 'end' })")
+            self.assertFalse(self.is_in_view("#partition h2"))
+            self.photograph("_hint")
+            self.page.press("Enter")
+            self.assertTrue(self.is_in_view("#partition h2"))
         self.page.run("document.querySelector('#filter').select()")
         self.page.press(*"sin:0")
         self.see("#legend", "^No topic has this name")
@@ -345,6 +272,17 @@ class ConsoleTest(QuorumctlCase):
             self.assertTrue(self.is_in_view("#partition h2"))
         self.see("#partition tbody", "voter")
         self.assert_nothing_overflows("#partition")
+
+    def test_06_the_columns_of_the_replicas_line_up(self) -> None:
+        self.see("#partition tbody", "voter")
+        for width, has_head in ((1280, True), (360, False)):
+            with self.subTest(width), self.narrow_window(width):
+                self.page.run("document.querySelector('#partition').scrollIntoView()")
+                edges = self.page.run("""[...document.querySelectorAll('#partition tbody tr')].map(
+                    (row) => [...row.cells].map((cell) => cell.getBoundingClientRect().left))""")
+                self.assertEqual(edges, [edges[0]] * 3)
+                self.assertEqual(self.page.run(
+                    "document.querySelector('#partition thead').checkVisibility()"), has_head)
 
     def test_06_the_keyboard(self) -> None:
         self.page.run("document.querySelector('#filter').focus()")
@@ -371,8 +309,8 @@ class ConsoleTest(QuorumctlCase):
         self.addCleanup(member.close)
         self.see("#owners", f"^Owners of orders billing .* {re.escape(MARKUP)} worker:80 0–3 ")
 
-    def test_07_the_groups_on_request(self) -> None:
-        self.see("#groups", "^Consumer groups Find groups$")
+    def test_07_a_gone_position(self) -> None:
+        self.see("#groups", "No topic that you may read holds a position")
         self.insist("topic create mails --partitions=2")
         self.insist("consume mails --group=mailer --create --until-end -- true")
         for topic in ("mails", "mailer"):
@@ -382,10 +320,10 @@ class ConsoleTest(QuorumctlCase):
         self.addCleanup(member.kill)
         wait_until("the member owns all", lambda: self.ctl(
             "lag mails --group=mailer", 10).stdout.count("worker") == 2)
-        self.find_groups()
         self.see("#groups tbody", "^mailer mails gone 1 ≥ 0 – worker 0–1$")
+        self.see_problem("groups", "mailer is stuck, because its position is gone in mails:1")
 
-    def test_07_the_stuck_partition_among_busy_ones(self) -> None:
+    def test_07_the_oldest_unread_record(self) -> None:
         self.insist("topic create jobs --partitions=6")
         self.insist("consume jobs --group=runner --create --until-end -- true")
         for topic in ("jobs", "runner"):
@@ -393,13 +331,11 @@ class ConsoleTest(QuorumctlCase):
         offset = self.json("append jobs:4 stuck")["baseOffset"]
         for partition in range(6):
             self.ctl(f"append jobs:{partition} later")
-        self.find_groups()
-        self.see("#groups tbody", rf"(?m)^runner jobs behind 7 jobs:4 at {offset}, .* old none$")
+        self.see("#groups tbody", rf"(?m)^runner jobs .* 7 jobs:4 at {offset}, .* old none$")
         self.see("#groups .command", "^quorumctl lag jobs --group=runner --tls-dir=")
         self.assert_nothing_overflows("#groups")
         # The log has records at this position, but has never reached its epoch.
         self.ctl('put runner:0 jobs {"offset":"1","lastEpoch":"999"}')
-        self.find_groups()
         self.see("#groups tbody", rf"(?m)^runner jobs .*gone 0.* ≥ 6 jobs:4 at {offset}, .* old")
         self.page.run("document.querySelector('#groups').scrollIntoView()")
 
@@ -441,9 +377,7 @@ class ConsoleTest(QuorumctlCase):
         self.see_problem("nodes", f"node {victim} is down")
         self.see_problem("partitions", "no leader in 1 partition")
         lost = f"single:{victim - 1}"
-        wait_until("the problem has a link", lambda: self.page.run(f"""{{
-            const link = document.querySelector('#problems a[href="#{lost}"]');
-            link?.click(); link !== null }}"""), pause=0.2)
+        self.click(f'#problems a[href="#{lost}"]')
         self.see("#partition", f"^{lost} no leader No leader answers. Its replicas are on node "
                  rf"{victim}.* quorumctl topic describe single --tls-dir=\S+/admin Copy")
         # The leader keeps a live voter that the majority needs, so this move waits.
@@ -471,16 +405,17 @@ class ConsoleTest(QuorumctlCase):
         victim, last = self.cluster.processes
         self.insist(f"topic describe positions --direct --bootstrap={self.cluster.addresses[last]}")
         self.cluster.kill(victim)
-        self.find_groups()
-        self.assertRegex(self.page.text("#groups"), r"[\d:]+ Groups may be missing.* positions:0$")
+        self.see("#groups", r"[\d:]+ Groups may be missing.* positions:0$")
         self.page.run("document.querySelector('#groups').scrollIntoView({ block: 'center' })")
 
     def test_11_old_data_is_marked(self) -> None:
         for node in list(self.cluster.processes):
             self.cluster.kill(node)
-        self.see("#banner", r"^This is the state of [\d:]+\. .*no node")
+        self.see("#banner", r"^The cluster does not answer\. .* state of [\d:]+\. .*no node")
+        self.assertEqual(self.page.run("document.title"), "(stale) test · Quorum")
         self.see("#age", "^Stale")
-        self.see("main.stale #nodes", r"^(Node \d (controller )?unknown .*){3}")
+        self.see("main.stale #nodes", r"^(Node \d unknown .*){3}")
+        self.assertNotIn("reachable", self.page.text("#nodes"))
         self.see("#problems", "^unknown The checks have no current result")
         self.see("#legend", r"^\d+ unknown \d+ topics$")
         self.page.run("scrollTo(0, 0)")
@@ -526,6 +461,16 @@ class ConsoleTest(QuorumctlCase):
         self.page.run("""import('./charts.js').then((charts) => charts.showCharts(
             [{ time: 0, syncs: new Map([1, 2, 3, 4, 5].map((node) => [node, 0.129])) }]))""")
         self.assert_nothing_overflows("#charts figure:last-child .figures")
+        for known, verdict in (({}, "^unknown"), ({"inspection": {}}, "^healthy All checks pass")):
+            state = json.dumps({"verdict": "healthy", "findings": [], **known})
+            self.assertRegex(self.page.run(f"""import('./problems.js').then((problems) => {{
+                problems.showProblems({state}, false);
+                return document.querySelector('#problems').innerText.replace(/\\s+/g, ' ') }})"""),
+                verdict)
+        for names in ("ab", "ba"):
+            usages = [{"topic": name, "nearestLimit": {"ratio": 0, "text": ""}} for name in names]
+            self.page.run(f"import('./keys.js').then((k) => k.showKeys({json.dumps(usages)}))")
+            self.assertEqual(self.page.texts("#key-usage .name"), ["a", "b"])
         end = (1 << 62) - 1
         quorum = {"leaderId": 1, "highWatermark": str(end), "logEndOffset": str(end),
                   "currentVoters": [{"nodeId": 2, "logEndOffset": str(end - 1)}], "observers": [],

@@ -85,6 +85,20 @@ class LargestTenantsTest(KeyCase):
         # JSON has the names in base64.
         self.assertEqual(bundle.count('"largestTenants"'), bundle.count('"largestTenants": []'))
 
+    def test_a_tenant_over_its_limit_is_a_warning_also_in_a_bundle(self):
+        (keys,) = self.create("capped", 2, config=KEYS | {"key.partitioner": "prefix"})
+        self.addCleanup(self.ctl, "topic delete capped")
+        keys.fill({f"hungry/{number}": "v" * KIB for number in range(3)})
+        keys.map()
+        self.ctl("topic alter capped --config=tenant.bytes=2KiB")
+        for line in ("topic describe capped", "status"):
+            self.assertRegex(self.ctl(line).stdout, r"nearest limit: 1\d\d% of tenant.bytes")
+        self.assertIn("the tenant hungry/ of topic capped uses 1",
+                      self.ctl("doctor --bundle=capped.json", 10).stdout)
+        bundle = (self.folder / "capped.json").read_text()
+        self.assertIn("a tenant of topic capped uses 1", bundle)
+        self.assertNotIn("hungry", bundle)
+
 
 class TenantTest(QuorumctlCase):
     def test_a_tenant_sees_only_its_own_keys(self):

@@ -1,4 +1,4 @@
-"""`quorumctl lag`, and the note of `quorumctl doctor` on groups, against real nodes.
+"""`quorumctl lag`, and the findings of `quorumctl doctor` on groups, against real nodes.
 
 usage: quorumctl_lag_test.py QUORUMD QUORUMCTL
 """
@@ -22,15 +22,15 @@ class LagTest(ConsumeCase):
         groups = json.loads(self.ctl(f"lag {words} -o json", code).stdout)["groups"]
         return [(one["group"], one["topic"]) for one in groups]
 
-    def note(self):
-        def notes():
+    def finding(self):
+        def own():
             findings = json.loads(self.ctl("doctor -o json", None).stdout)["findings"]
             return [one for one in findings
                     if one["check"] == "groups" and self.group in one["command"]]
 
         # The search of doctor has a time limit.
-        note, = wait_until("doctor names the group", notes)
-        return note
+        finding, = wait_until("doctor names the group", own)
+        return finding
 
     def test_lag_counts_from_the_first_unread_record(self):
         self.create(2)
@@ -105,9 +105,10 @@ class LagTest(ConsumeCase):
         self.assertIn("quorumctl_consumer_lag_seconds" + behind, found)
         self.assertEqual(found["quorumctl_consumer_lag_offsets" + behind], 1)
         self.assertEqual(found["quorumctl_lag_complete"], 1)
-        note = self.note()
-        self.assertEqual((note["severity"], note["partitions"]), ("note", [f"{self.topic}:0"]))
-        self.ctl(note["command"].removeprefix("quorumctl "), 10)
+        finding = self.finding()
+        self.assertEqual((finding["severity"], finding["partitions"]),
+                         ("warning", [f"{self.topic}:0"]))
+        self.ctl(finding["command"].removeprefix("quorumctl "), 10)
 
     def test_a_group_whose_input_has_lost_its_history_is_blocked(self):
         self.create(options="--keys --config=history.ms=1d")
@@ -119,7 +120,7 @@ class LagTest(ConsumeCase):
             self.assertEqual(samples(done.stdout)["quorumctl_consumer_blocked" + series], 1)
             self.assertIn("no history.ms", done.stderr)
         self.assertEqual(self.lag(10)[0]["state"], "blocked")
-        self.assertEqual(self.note()["partitions"], [f"{self.topic}:0"])
+        self.assertEqual(self.finding()["partitions"], [f"{self.topic}:0"])
         self.ctl(f"topic delete {self.topic}")
         self.assertNotIn((self.group, self.topic), self.pairs(code=None))
 

@@ -5,7 +5,9 @@
  * @typedef {object} State One look at the cluster.
  * @property {Cluster} cluster
  * @property {{nodeId: number, report?: Report, error?: string}[]} nodes
+ * @property {string} verdict As in `quorumctl doctor -o json`.
  * @property {Finding[]} findings The worst first.
+ * @property {Inspection} [inspection] Absent while the costly checks have no recent result.
  * @property {Topic[]} [topics] Absent if the partitions could not be read.
  * @property {KeyUsage[]} [keys] Those nearest to a limit first.
  * @property {Move[]} moves The first of them.
@@ -72,7 +74,19 @@
  * @property {string} sizeBytes
  * @property {string} leaseCount
  * @property {string} watcherCount
- * @property {{ratio: number, text: string}} nearestLimit
+ * @property {Limit} nearestLimit Of the limits other than tenant.bytes.
+ * @property {Limit} [tenantLimit]
+ *
+ * @typedef {{ratio: number, text: string}} Limit
+ *
+ * @typedef {object} Tenant
+ * @property {string} topic
+ * @property {Bytes} name Empty for the keys without a slash.
+ * @property {string} keyCount
+ * @property {string} sizeBytes
+ * @property {string} limitBytes "0" without a limit.
+ *
+ * @typedef {{entries: {key: Bytes, value: Bytes}[], command: string}} TenantKeys
  *
  * @typedef {{partition: string, route: string, reason: string, wait: string}} Move
  *
@@ -126,7 +140,9 @@
  * @property {boolean} disconnected
  * @property {boolean} leaving
  *
- * @typedef {object} Groups One search for consumer groups.
+ * @typedef {object} Inspection The last result of the checks that are too costly for each poll.
+ * @property {number} takenMs
+ * @property {Tenant[]} tenants By topic, the largest first.
  * @property {GroupLag[]} groups
  * @property {string[]} unsearched The topics that may be groups, but have not answered.
  *
@@ -138,7 +154,7 @@
  *
  * @typedef {object} PartitionLag
  * @property {number} partition
- * @property {string} state
+ * @property {string} state Without progress, "behind" becomes "stuck" or "unowned".
  * @property {string} [behind]
  * @property {string} [unreadOffset] Of the first unread record, if there is one.
  * @property {string} [ageMs] Of that record.
@@ -153,7 +169,7 @@
  * @typedef {object} Answer It has a value or an error.
  * @property {T} [value]
  * @property {string} [error]
- * @property {boolean} [denied] True if the caller lacks a grant.
+ * @property {boolean} [denied] True if the caller lacks a grant. Absent if no node was called.
  */
 
 // The program ends each of its calls to the cluster long before this.
@@ -188,5 +204,5 @@ export const askRecords = (partition, start, end) =>
 /** @type {(topic: string, group: string) => Promise<Answer<Owners>>} */
 export const askOwners = (topic, group) => ask('owners', { topic, group });
 
-/** @type {() => Promise<Answer<Groups>>} */
-export const askGroups = () => ask('groups', {});
+/** @type {(topic: string, tenant: string) => Promise<Answer<TenantKeys>>} In base64. */
+export const askKeys = (topic, tenant) => ask('keys', { topic, tenant });

@@ -120,8 +120,8 @@ export function setConnection(options) {
 /** @param {string} words Of a command. It gets a button that copies it. */
 export function command(words) {
   const options = words.startsWith('quorumctl ') ? connection : '';
-  // Words after `--` are no options.
-  const [, before, names] = words.match(/^(.*?)( -- .*|)$/s) ?? ['', words, ''];
+  // Words after `--` are no options. A `--` that a quote follows is inside a quoted word.
+  const [, before, names] = words.match(/^(.*?)( -- [^']*|)$/s) ?? ['', words, ''];
   const text = before + options + names;
   return make('div.command', {},
     make('code', { title: text }, before, options && make('span.options', {}, options), names),

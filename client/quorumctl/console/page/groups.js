@@ -1,24 +1,18 @@
-// The consumer groups, with their lag and owners. A search calls every compacted topic, so it runs
-// only on request.
+// The consumer groups, with their lag and owners.
 
-import { askGroups } from './api.js';
 import { badge, commandOn, empty, fill, heading, make, part, partitionLink, table } from './dom.js';
 import { UNKNOWN, clock, duration, ranges, whole } from './format.js';
 
-/** @import { Answer, GroupLag, Groups, PartitionLag } from './api.js' */
+/** @import { GroupLag, Inspection, PartitionLag, Topic } from './api.js' */
 /** @import { Child, Tone } from './dom.js' */
 
 /** @type {[string, Tone][]} The worst first. */
 const LAG_STATES = [
-  ['blocked', 'bad'], ['gone', 'bad'], ['uncovered', 'bad'], ['unknown', 'warn'],
-  ['behind', 'info'], ['current', 'good'],
+  ['blocked', 'bad'], ['gone', 'bad'], ['uncovered', 'bad'], ['stuck', 'bad'], ['unowned', 'warn'],
+  ['unknown', 'plain'], ['behind', 'info'], ['current', 'good'],
 ];
+const UNREAD_LINES_MAX = 5;
 const COMMANDS_MAX = 3;
-
-/** @type {Answer<Groups> | undefined} */
-let found;
-let foundAt = 0;
-let searching = false;
 
 /** @type {(partitions: PartitionLag[]) => string} */
 const indexesOf = (partitions) => ranges(partitions.map(({ partition }) => partition));
@@ -51,36 +45,46 @@ function behindOf({ partitions }) {
   return measured.length < partitions.length ? `≥ ${sum}` : sum;
 }
 
-/** @type {(partition: PartitionLag) => number} -1 if no record is known to wait. */
-const waitMsOf = ({ unreadOffset, ageMs }) => (unreadOffset ? Number(ageMs) : -1);
-
 /**
- * Busy partitions are behind too, so only the age of its unread record shows a stuck one.
- * @type {(lag: GroupLag) => PartitionLag}
+ * The partitions without progress, or else the one whose record has waited longest.
+ * @type {(lag: GroupLag) => PartitionLag[]} The longest wait first.
  */
-const oldestOf = ({ partitions }) =>
-  partitions.reduce((a, b) => (waitMsOf(b) > waitMsOf(a) ? b : a));
+function waitingOf({ partitions }) {
+  const waiting = partitions.filter(({ unreadOffset }) => unreadOffset !== undefined)
+    .sort((a, b) => Number(b.ageMs) - Number(a.ageMs));
+  const stalled = waiting.filter(({ state }) => state !== 'behind');
+  return stalled.length > 0 ? stalled : waiting.slice(0, 1);
+}
+
+/** @type {(lag: GroupLag) => Child} */
+function unreadOf(lag) {
+  const waiting = waitingOf(lag);
+  if (waiting.length === 0) return UNKNOWN;
+  const lines = waiting.slice(0, UNREAD_LINES_MAX).map(({ partition, unreadOffset, ageMs }) => {
+    const name = `${lag.topic}:${partition}`;
+    return make('div', {},
+      make('a.name', { href: `#${name}@${unreadOffset}` }, `${name} at ${whole(unreadOffset)}`),
+      ', ', make('span.route', {}, `${duration(Number(ageMs) / 1000)} old`));
+  });
+  const more = waiting.length - lines.length;
+  return make('div', {}, lines, more > 0 && make('div.hint', {}, `and ${whole(more)} more`));
+}
 
 /** @type {(lag: GroupLag) => Child[]} */
-function rowOf(lag) {
-  const oldest = oldestOf(lag);
-  const unread = waitMsOf(oldest) < 0 ? UNKNOWN : make('div', {},
-    partitionLink(`${lag.topic}:${oldest.partition}`), ' ',
-    make('span.route', {}, `at ${whole(oldest.unreadOffset)},`), ' ',
-    make('span.route', {}, `${duration(waitMsOf(oldest) / 1000)} old`));
-  return [make('bdi.name', {}, lag.group), make('bdi.name', {}, lag.topic), statesOf(lag),
-    behindOf(lag), unread, ownersOf(lag)];
-}
+const rowOf = (lag) => [make('bdi.name', {}, lag.group), make('bdi.name', {}, lag.topic),
+  statesOf(lag), behindOf(lag), unreadOf(lag), ownersOf(lag)];
 
 /** @type {(groups: GroupLag[]) => Child[]} A command for each group that is not current. */
 function commandsOf(groups) {
+  /** @type {(lag: GroupLag) => number} */
+  const waitMsOf = (lag) => Number(waitingOf(lag)[0]?.ageMs ?? 0);
   return groups.filter(({ partitions }) => partitions.some(({ state }) => state !== 'current'))
-    .sort((a, b) => waitMsOf(oldestOf(b)) - waitMsOf(oldestOf(a))).slice(0, COMMANDS_MAX)
+    .sort((a, b) => waitMsOf(b) - waitMsOf(a)).slice(0, COMMANDS_MAX)
     .map(({ topic, group }) => commandOn('lag', topic, ` --group=${group}`));
 }
 
-/** @type {(groups: Groups) => Child[]} */
-function bodyOf({ groups, unsearched }) {
+/** @type {(groups: GroupLag[], unsearched: string[]) => Child[]} */
+function bodyOf(groups, unsearched) {
   if (groups.length + unsearched.length === 0) {
     return [empty('No topic that you may read holds a position.')];
   }
@@ -93,20 +97,25 @@ function bodyOf({ groups, unsearched }) {
   ];
 }
 
-export function showGroups() {
-  const button = make('button', { 'id': 'find-groups', 'type': 'button', 'aria-busy': searching },
-    searching ? 'Searching…' : found ? 'Search again' : 'Find groups');
-  fill(part('#groups'),
-    heading('Consumer groups', button, found && make('span.hint', {}, `as of ${clock(foundAt)}`)),
-    found && (found.value ? bodyOf(found.value) : empty(found.error ?? '')));
+/**
+ * A measurement is some seconds old, so it counts only while both of its partitions have a leader.
+ * @type {(lag: GroupLag, topics: Map<string, Topic>) => GroupLag}
+ */
+function withoutLeaderless(lag, topics) {
+  /** @type {(one: PartitionLag) => boolean} */
+  const holds = ({ partition }) => [lag.topic, lag.group].every(
+    (name) => topics.has(name) && topics.get(name)?.leaders[partition] !== 0);
+  const partitions = lag.partitions.map(
+    (one) => (holds(one) ? one : { partition: one.partition, state: 'unknown' }));
+  return { ...lag, partitions, ownersKnown: lag.ownersKnown && lag.partitions.every(holds) };
 }
 
-export async function findGroups() {
-  if (searching) return;
-  searching = true;
-  showGroups();
-  found = await askGroups();
-  foundAt = Date.now();
-  searching = false;
-  showGroups();
+/** @type {(inspection?: Inspection, topics?: Topic[]) => void} Without topics, all is unknown. */
+export function showGroups(inspection, topics = []) {
+  const byName = new Map(topics.map((topic) => [topic.name, topic]));
+  const groups = inspection?.groups.map((lag) => withoutLeaderless(lag, byName)) ?? [];
+  fill(part('#groups'),
+    heading('Consumer groups',
+      inspection && make('span.hint', {}, `as of ${clock(inspection.takenMs)}`)),
+    inspection ? bodyOf(groups, inspection.unsearched) : empty('They are not checked yet.'));
 }

@@ -3,21 +3,22 @@
 
 import { askOwners, askPartition, askRecords, askState } from './api.js';
 import { showCharts } from './charts.js';
-import { badge, fill, make, part, setConnection } from './dom.js';
+import { badge, command, fill, make, part, setConnection } from './dom.js';
 import { clock, counted } from './format.js';
-import { findGroups, showGroups } from './groups.js';
+import { showGroups } from './groups.js';
 import { History } from './history.js';
 import { showKeys } from './keys.js';
 import { drawMap, markChosen, showMap } from './map.js';
 import { showMoves } from './moves.js';
 import { showNodes } from './nodes.js';
-import { showOwners } from './owners.js';
-import { revealPartition, showPartition } from './partition.js';
+import { hideOwners, showOwners } from './owners.js';
+import { hidePartition, revealPartition, showPartition } from './partition.js';
 import { Poller } from './poller.js';
 import { showProblems } from './problems.js';
-import { newestRange, showRecords } from './records.js';
+import { hideRecords, rangeOf, showRecords } from './records.js';
+import { showTenants, toggleTenant } from './tenants.js';
 
-/** @import { State } from './api.js' */
+/** @import { Answer, State } from './api.js' */
 
 // An answer that is older counts as stale, also if no call has failed.
 const FRESH_MS = 15_000;
@@ -29,14 +30,16 @@ const measured = new History();
 const shownAt = new Map();
 /** @type {State | undefined} */
 let state;
-let failure = '';
+/** @type {Answer<State>} The last one. */
+let answered = {};
 // When the pending call for the state began.
 let askedAt = Infinity;
+/** @type {{name: string, topic: string, group: string, recordsOf: string, from?: bigint}} */
 let chosen = { name: '', topic: '', group: '', recordsOf: '' };
 
 /** @param {string} selector */
 function isStale(selector) {
-  if (selector === 'main' && failure !== '') return true;
+  if (selector === 'main' && answered.error !== undefined) return true;
   return !Poller.paused && Date.now() - (shownAt.get(selector) ?? Infinity) > FRESH_MS;
 }
 
@@ -47,6 +50,19 @@ function ageBadge() {
   return Date.now() - askedAt > PROMPT_MS ? badge('warn', 'Waiting') : badge('good', 'Live');
 }
 
+/** @param {number} [time] Of the state that the page shows. */
+function bannerOf(time) {
+  const { error, denied } = answered;
+  const since = time && ` This is the state of ${clock(time)}.`;
+  // The console itself has failed, and its error says what to do.
+  if (error && denied === undefined) return [make('p', {}, error, since)];
+  const [what, advice] = denied
+    ? ['The cluster denies you.', 'Get valid credentials with the observe role, and then reload.']
+    : ['The cluster does not answer.', 'Check that the nodes run, and that you can reach them.'];
+  return [make('p', {}, `${what} ${advice}`, since), error && make('p.why', {}, error),
+    command('quorumctl doctor')];
+}
+
 function showAge() {
   const stale = isStale('main');
   if (stale && !part('main').matches('.stale')) showHealth(true);
@@ -55,39 +71,43 @@ function showAge() {
   }
   const time = shownAt.get('main');
   fill(part('#age'), ageBadge(), time && make('time', {}, clock(time)));
-  fill(part('#banner'), stale && [time && `This is the state of ${clock(time)}. `,
-    failure || 'The cluster is slow to answer.']);
+  fill(part('#banner'), stale && bannerOf(time));
+  const problems = state?.findings.filter((finding) => finding.severity !== 'note').length;
+  const mark = stale ? '(stale) ' : problems ? `(${problems}) ` : '';
+  document.title = `${mark}${state ? `${state.cluster.clusterId} · ` : ''}Quorum`;
 }
 
 /** @param {boolean} stale An old state must not say that anything is healthy. */
 function showHealth(stale) {
   if (!state) return;
-  showProblems(state.findings, stale);
+  showProblems(state, stale);
   showNodes(state, stale);
   showMap(stale ? undefined : state.topics);
+  showGroups(state.inspection, stale ? undefined : state.topics);
 }
 
 /** @param {State} fresh */
 function showState(fresh) {
   state = fresh;
-  const { cluster, topics, findings } = state;
+  const { cluster, topics } = state;
   const partitions = topics?.reduce((sum, topic) => sum + topic.states.length, 0);
-  const problems = findings.filter((finding) => finding.severity !== 'note').length;
-  document.title = `${problems > 0 ? `(${problems}) ` : ''}${cluster.clusterId} · Quorum`;
   fill(part('#cluster'), make('b', {}, cluster.clusterId), counted(cluster.nodes.length, 'node'),
     partitions !== undefined && ` · ${counted(partitions, 'partition')}`);
   setConnection(state.connection);
   showHealth(false);
   showMoves(state);
   showKeys(state.keys ?? []);
+  showTenants(state.inspection?.tenants ?? []);
   followAddress();
 }
 
 async function loadState() {
   askedAt = Date.now();
-  const { value, error } = await askState();
+  answered = await askState();
   askedAt = Infinity;
-  failure = error ?? '';
+  const { value, denied } = answered;
+  // Each denial is a line in the audit log.
+  if (denied) setPaused(true);
   if (value) {
     shownAt.set('main', Date.now());
     measured.add(Date.now(), value.nodes);
@@ -104,20 +124,23 @@ async function loadPartition() {
   if (asked !== chosen) return;
   showPartition(asked.name, answer);
   shownAt.set('#partition', Date.now());
-  const range = answer.value && newestRange(answer.value.quorum);
+  const { quorum, topicId } = answer.value ?? {};
+  const range = quorum && rangeOf(quorum, asked.from);
   // The metadata log has no records for people. Others are read again only if there are new ones.
-  if (!range || asked.topic.startsWith('__')) {
+  if (!quorum || !range || asked.topic.startsWith('__')) {
     asked.recordsOf = '';
-    return showRecords(asked.name);
+    return hideRecords();
   }
   // A new topic of the same name may have other records at the same offsets.
-  const wanted = `${answer.value?.topicId} ${range}`;
+  const wanted = `${topicId} ${range}`;
   // Each denial is a line in the audit log, so a denied call is not repeated.
   if (asked.recordsOf === wanted || asked.recordsOf === 'denied') return;
   const records = range[0] < range[1] ? await askRecords(asked.name, ...range) : { value: [] };
   if (asked !== chosen) return;
   asked.recordsOf = records.value ? wanted : records.denied ? 'denied' : '';
-  showRecords(asked.name, records);
+  const isFirst = part('#records').matches(':empty');
+  showRecords(asked.name, quorum, records, asked.from);
+  if (isFirst && asked.from !== undefined) part('#records').scrollIntoView({ block: 'nearest' });
 }
 
 async function loadOwners() {
@@ -147,15 +170,30 @@ function resume() {
   for (const poller of pollers) poller.run();
 }
 
-// The name goes into commands that people copy, so an address cannot bring in other characters.
+/** @param {boolean} paused */
+function setPaused(paused) {
+  Poller.paused = paused;
+  part('#pause').ariaPressed = `${paused}`;
+  resume();
+  showAge();
+}
+
+// The address is "#orders:3", or "#orders:3@7" for the records from offset 7 on. The name goes into
+// commands that people copy, so an address cannot bring in other characters.
 function followAddress() {
-  const [, name, topic, index] = location.hash.match(/^#(([\w.-]+):(\d{1,9}))$/) ?? [];
-  if (!name || name === chosen.name) return;
+  const [, name = '', topic = '', index, offset] =
+    location.hash.match(/^#(([\w.-]+):(\d{1,9}))(?:@(\d{1,19}))?$/) ?? [];
+  const from = offset === undefined ? undefined : BigInt(offset);
+  if (name === chosen.name && from === chosen.from) return;
   const before = chosen;
-  chosen = { name, topic, group: topic === before.topic ? before.group : '', recordsOf: '' };
-  markChosen({ topic, index: Number(index) });
+  chosen = { name, topic, group: topic === before.topic ? before.group : '', recordsOf: '', from };
+  markChosen(name ? { topic, index: Number(index) } : undefined);
+  hideRecords();
+  if (!name) {
+    hidePartition();
+    return hideOwners();
+  }
   showPartition(name);
-  showRecords(name);
   partitionPoller.run();
   if (topic === before.topic) return;
   showOwners(topic, '');
@@ -171,16 +209,13 @@ function setTheme(dark) {
 
 /** @param {HTMLElement} button */
 async function press(button) {
-  const { copy, group } = button.dataset;
+  const { copy, group, tenant } = button.dataset;
   if (button.id === 'theme') {
     setTheme(button.ariaPressed !== 'true');
   } else if (button.id === 'pause') {
-    Poller.paused = !Poller.paused;
-    button.ariaPressed = `${Poller.paused}`;
-    resume();
-    showAge();
-  } else if (button.id === 'find-groups') {
-    await findGroups();
+    setPaused(!Poller.paused);
+  } else if (tenant !== undefined) {
+    await toggleTenant(tenant);
   } else if (group !== undefined) {
     chosen.group = group;
     ownersPoller.run();
@@ -191,7 +226,8 @@ async function press(button) {
 }
 
 addEventListener('click', ({ target }) => {
-  if (target instanceof HTMLButtonElement) press(target);
+  const button = target instanceof Element && target.closest('button');
+  if (button) press(button);
   if (target instanceof HTMLAnchorElement) revealPartition();
 });
 addEventListener('hashchange', followAddress);
@@ -201,5 +237,4 @@ prefersDark.addEventListener('change', () => setTheme(prefersDark.matches));
 setTheme(prefersDark.matches);
 setInterval(showAge, 1000);
 showAge();
-showGroups();
 pollers[0].run();

@@ -1,7 +1,7 @@
 // The map of all partitions. It is one canvas, because 10,000 elements would be slow. The cursor
 // and the tip are elements above it, so that a key or the pointer draws nothing again.
 
-import { empty, fill, make, nodeColour, part } from './dom.js';
+import { empty, fill, make, nodeColour, part, partitionLink } from './dom.js';
 import { STATES, counted, whole } from './format.js';
 import { KEYS, cellAt, layOut } from './map_layout.js';
 import { revealPartition } from './partition.js';
@@ -30,10 +30,13 @@ const byLeader = () => part('#colouring input[value=leader]').matches(':checked'
 
 /** The filter holds a part of a topic's name, or a partition such as "orders:7". */
 function search() {
-  const [name, index] = filter.value.trim().split(':');
-  const matching = topics.filter((topic) => (index === undefined
-    ? topic.name.toLowerCase().includes(name.toLowerCase()) : topic.name === name));
-  return { matching, index };
+  const [name, index] = filter.value.split(':').map((word) => word.trim());
+  const similar = topics.filter((topic) => topic.name.toLowerCase().includes(name.toLowerCase()));
+  if (index === undefined) return { matching: similar, index };
+  // Two topics may differ only in case.
+  const named = similar.find((topic) => topic.name === name) ??
+    similar.find((topic) => topic.name.length === name.length);
+  return { matching: named ? [named] : [], index };
 }
 
 /** @type {(cell: Cell, leaders: boolean) => string} The name of a CSS variable. */
@@ -41,6 +44,9 @@ function colourOf({ topic, index }, leaders) {
   const leader = topic.leaders[index];
   return leaders && leader ? nodeColour(leader) : `--${topic.states[index]}`;
 }
+
+/** @type {(cell: Cell) => string} */
+const nameOf = ({ topic, index }) => `${topic.name}:${index}`;
 
 /** @param {Cell} cell */
 function describe({ topic, index }) {
@@ -109,7 +115,7 @@ function whyNotFound() {
   if (topics.length === 0) return 'The partitions are not known yet.';
   if (layout.cells.length === 0) return 'No topic has this name.';
   const missing = search().index && !searchedCell();
-  return missing ? `The last partition of this topic is ${layout.cells.length - 1}.` : '';
+  return missing ? `This topic has the partitions 0 to ${layout.cells.length - 1}.` : '';
 }
 
 function showLegend() {
@@ -131,7 +137,9 @@ function showLegend() {
   });
   const shown = counted(new Set(layout.cells.map((cell) => cell.topic)).size, 'topic');
   const why = whyNotFound();
-  fill(part('#legend'), why ? empty(why) : [...entries, make('span.hint', {}, shown)]);
+  const found = searchedCell();
+  const hint = found ? ['Press Enter to go to ', partitionLink(nameOf(found))] : shown;
+  fill(part('#legend'), why ? empty(why) : [...entries, make('span.hint', {}, hint)]);
 }
 
 const chosenIndex = () => layout.cells.findIndex(
@@ -188,19 +196,19 @@ export function showMap(all = topics.map(asUnknown)) {
   // The topics of the system come last.
   topics = [...all].sort((a, b) => +a.name.startsWith('__') - +b.name.startsWith('__'));
   drawMap();
-  if (!location.hash && layout.cells.length > 0) choose(layout.cells[0]);
+  if (!location.hash && !whyNotFound()) choose(layout.cells[0]);
 }
 
-/** @param {PartitionName} partition */
+/** @param {PartitionName} [partition] */
 export function markChosen(partition) {
   chosen = partition;
   placeCursor();
 }
 
-/** @param {Cell} cell The address holds the choice, so that it outlives a reload. */
+/** @param {Cell} [cell] The address holds the choice, so that it outlives a reload. */
 function choose(cell) {
-  markChosen({ topic: cell.topic.name, index: cell.index });
-  history.replaceState(null, '', `#${cell.topic.name}:${cell.index}`);
+  markChosen(cell && { topic: cell.topic.name, index: cell.index });
+  history.replaceState(null, '', cell ? `#${nameOf(cell)}` : location.pathname);
   dispatchEvent(new Event('hashchange'));
 }
 
@@ -235,8 +243,9 @@ canvas.addEventListener('pointerleave', () => {
 
 filter.addEventListener('input', () => {
   drawMap();
-  const cell = searchedCell();
-  if (cell) choose(cell);
+  // On the way to "orders:300", the search has chosen "orders:30". A miss must not leave that.
+  if (searchedCell() || whyNotFound()) choose(searchedCell());
+  else if (!chosen) choose(layout.cells[0]);
 });
 
 filter.addEventListener('keydown', ({ key }) => {

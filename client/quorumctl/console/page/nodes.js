@@ -69,7 +69,8 @@ function reasonsOf(reasons) {
 
 /** @type {(node: ClusterNode, state: State, stale: boolean) => Element} */
 function cardOf(node, state, stale) {
-  const { report, error } = state.nodes.find((other) => other.nodeId === node.nodeId) ?? {};
+  const { report, error } = stale ? { error: 'There is no current report.' }
+    : state.nodes.find((other) => other.nodeId === node.nodeId) ?? {};
   const findings = state.findings.filter(({ nodeIds }) => nodeIds.includes(node.nodeId));
   const tone = findings.length > 0 ? toneOf(findings[0]) : '';
   const rack = node.rack && `rack ${node.rack}`;
@@ -77,7 +78,7 @@ function cardOf(node, state, stale) {
   return make(`article.card.${tone}`, { 'data-node': node.nodeId },
     make('div.heading', {},
       make('h2', {}, nodeDot(node.nodeId), `Node ${node.nodeId}`),
-      node.nodeId === state.cluster.controllerId && (report || node.live) &&
+      node.nodeId === state.cluster.controllerId && !stale && (report || node.live) &&
         badge('plain', 'controller'),
       stale ? badge('plain', 'unknown') : stateOf(node, report)),
     make('p.hint', {}, [rack, address, node.softwareVersion].filter(Boolean).join(' · ')),

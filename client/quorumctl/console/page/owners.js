@@ -29,6 +29,8 @@ function bodyOf({ members, unowned }) {
   ];
 }
 
+export const hideOwners = () => fill(part('#owners'));
+
 /** @type {(topic: string, group: string, answer?: Answer<Owners>) => void} */
 export function showOwners(topic, group, answer) {
   const buttons = answer?.value?.groups.map((name) =>

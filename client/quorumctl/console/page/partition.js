@@ -65,6 +65,8 @@ function bodyOf(name, { state, quorum }) {
   ];
 }
 
+export const hidePartition = () => fill(part('#partition'));
+
 /** In a narrow window, the partition is far below the map. */
 export function revealPartition() {
   part('#partition').scrollIntoView({ block: 'nearest' });

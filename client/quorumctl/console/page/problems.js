@@ -2,8 +2,8 @@
 
 import { badge, command, fill, make, part, partitionLink } from './dom.js';
 
-/** @import { Finding } from './api.js' */
-/** @import { Tone } from './dom.js' */
+/** @import { Finding, State } from './api.js' */
+/** @import { Child, Tone } from './dom.js' */
 
 /** @type {Record<string, Tone>} */
 const TONES = { critical: 'bad', warning: 'warn' };
@@ -24,11 +24,18 @@ function rowOf(finding) {
       finding.heading && make('p.hint', {}, `troubleshooting.md: ${finding.heading}`)));
 }
 
-/** @type {(findings: Finding[], stale: boolean) => void} */
-export function showProblems(findings, stale) {
-  const verdict = stale
-    ? [badge('plain', 'unknown'), 'The checks have no current result.']
-    : [badge('good', 'healthy'), 'All checks pass.'];
-  fill(part('#problems'), (stale || findings.length === 0) && make('p.card.verdict', {}, verdict),
-    findings.length > 0 && make('ul.card', {}, findings.map(rowOf)));
+/** @type {(state: State, stale: boolean) => Child[] | false} Problems speak for themselves. */
+function verdictOf({ verdict, findings, inspection }, stale) {
+  if (stale) return [badge('plain', 'unknown'), 'The checks have no current result.'];
+  if (verdict !== 'healthy') return false;
+  if (!inspection) return [badge('plain', 'unknown'), 'Tenants and groups are not checked yet.'];
+  return [badge('good', 'healthy'),
+    findings.length > 0 ? 'No check fails, but read the notes.' : 'All checks pass.'];
+}
+
+/** @type {(state: State, stale: boolean) => void} */
+export function showProblems(state, stale) {
+  const verdict = verdictOf(state, stale);
+  fill(part('#problems'), verdict && make('p.card.verdict', {}, verdict),
+    state.findings.length > 0 && make('ul.card', {}, state.findings.map(rowOf)));
 }

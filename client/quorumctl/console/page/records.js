@@ -1,4 +1,4 @@
-// The newest records of the chosen partition.
+// The records of the chosen partition: the newest ones, or those from an offset on.
 
 import { commandOn, empty, fill, heading, make, part } from './dom.js';
 import { bytes, timestamp, whole } from './format.js';
@@ -10,12 +10,13 @@ import { bytes, timestamp, whole } from './format.js';
 const OFFSETS_READ = 20n;
 
 /**
- * The newest offsets that the log has. Undefined if the high watermark is not known.
- * @type {(quorum: Quorum) => [start: bigint, end: bigint] | undefined}
+ * The offsets from `from` on, or else the newest. Undefined if the high watermark is not known.
+ * @type {(quorum: Quorum, from?: bigint) => [start: bigint, end: bigint] | undefined}
  */
-export function newestRange({ highWatermark, logStartOffset, image }) {
+export function rangeOf({ highWatermark, logStartOffset, image }, from) {
   if (highWatermark === undefined) return undefined;
   const end = BigInt(highWatermark);
+  if (from !== undefined) return [from, from + OFFSETS_READ < end ? from + OFFSETS_READ : end];
   const starts = [end - OFFSETS_READ, BigInt(logStartOffset ?? 0), BigInt(image?.endOffset ?? 0)];
   return [starts.reduce((a, b) => (a > b ? a : b)), end];
 }
@@ -43,7 +44,7 @@ function visible(text) {
 }
 
 /** @type {(value: Bytes) => Child[]} */
-function shown({ size, head }) {
+export function shown({ size, head }) {
   if (size === 0) return [make('span.remark', {}, 'empty')];
   const data = Uint8Array.from(atob(head), (letter) => letter.charCodeAt(0));
   const cut = data.length < size;
@@ -70,12 +71,29 @@ function itemOf(record) {
     more > 0 && make('span.hint', {}, `and ${whole(more)} more headers`));
 }
 
-/** @type {(name: string, answer?: Answer<LogRecord[]>) => void} Without an answer, it is hidden. */
-export function showRecords(name, answer) {
-  if (!answer) return fill(part('#records'));
-  const items = answer.value?.map(itemOf).reverse() ?? [];
-  fill(part('#records'), heading('Newest records'), items.length > 0
-    ? make('ol', { 'tabindex': 0, 'aria-label': 'Records, the newest first' }, items)
-    : [empty(answer.error ?? `No record is among the last ${OFFSETS_READ} offsets of the log.`),
-      commandOn('tail', name, ' --last=10 --until-end')]);
+/** @type {(name: string, quorum: Quorum) => Child[]} For a log without a recent record. */
+function whereRecordsAre(name, { image, highWatermark = '0' }) {
+  if (image?.kind === 'IMAGE_KIND_FOLD' &&
+    BigInt(image.endOffset) > BigInt(highWatermark) - OFFSETS_READ) {
+    return [empty('The records were compacted into the snapshot, which has the current keys.'),
+      commandOn('list', name)];
+  }
+  return [empty(`No record is among the last ${OFFSETS_READ} offsets of the log.`),
+    commandOn('tail', name, ' --last=10 --until-end')];
+}
+
+export const hideRecords = () => fill(part('#records'));
+
+/** @type {(name: string, quorum: Quorum, answer: Answer<LogRecord[]>, from?: bigint) => void} */
+export function showRecords(name, quorum, { value = [], error }, from) {
+  const newest = from === undefined;
+  const items = (newest ? value.toReversed() : value).map(itemOf);
+  const title = newest ? heading('Newest records') : heading(`Records from offset ${whole(from)}`,
+    make('a', { href: `#${name}` }, 'Show the newest'));
+  if (items.length > 0) {
+    return fill(part('#records'), title,
+      make('ol.entries', { 'tabindex': 0, 'aria-label': 'Records' }, items));
+  }
+  fill(part('#records'), title,
+    newest && !error ? whereRecordsAre(name, quorum) : empty(error ?? 'No record is there.'));
 }
