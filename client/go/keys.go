@@ -1,6 +1,6 @@
 package quorum
 
-// Reads and conditional writes of one key (docs/client-contract.md, "Get and compare-and-set").
+// Reads and conditional writes of one key (docs/internals/clients.md, "Get and compare-and-set").
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-"""Reads one key (docs/client-contract.md, "Get and compare-and-set")."""
+"""Reads one key (docs/internals/clients.md, "Get and compare-and-set")."""
 
 import time
 

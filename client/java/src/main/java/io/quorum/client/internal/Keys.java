@@ -9,7 +9,7 @@ import io.quorum.v1.TextRecord;
 import io.quorum.v1.TopicDescription;
 import java.util.Optional;
 
-/** Reads one key, from a user's thread; see docs/client-contract.md, "Get and compare-and-set". */
+/** Reads one key on a user's thread; see docs/internals/clients.md, "Get and compare-and-set". */
 final class Keys {
   private Keys() {}
 
