@@ -11,6 +11,7 @@
 #include "absl/strings/string_view.h"
 #include "base/check.h"
 #include "quorum/v1/log.pb.h"
+#include "service/frontend/consume/consume_stream.h"
 #include "service/frontend/keys/get.h"
 #include "service/frontend/read/handlers.h"
 #include "service/frontend/read/list_offsets.h"
@@ -241,6 +242,10 @@ LogService::LogService(ClientParts& parts, size_t shards)
                                         [this](ServerCall& call, const RequestReader& reader) {
                                           ServeTailMany(tables_->readers(), call, reader);
                                         });
+  AddRequestStream<v1::ConsumeRequest>("Consume",
+                                       [this](ServerCall& call, const RequestReader& reader) {
+                                         ServeConsume(parts_, call, reader);
+                                       });
   AddCall<v1::ReadRequest, v1::ReadResponse>(
       "Read", [this](const auto& call) { ServeRead(tables_->readers(), call); });
   AddCall<v1::GetRequest, v1::GetResponse>("Get",

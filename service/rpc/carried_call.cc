@@ -17,10 +17,6 @@ void CarriedCall::Start(absl::string_view path, Admission admission) {
   }
 }
 
-Duration CarriedCall::remaining() const {
-  return deadline_ == kNever ? Duration::max() : deadline_ - clock_.Now();
-}
-
 void CarriedCall::Read(grpc::ByteBuffer* into) {
   *into = grpc::ByteBuffer(&request_, 1);
   Phase starting = Phase::kStarting;

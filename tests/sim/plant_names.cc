@@ -171,6 +171,13 @@ constexpr NamedPlant kPlants[] = {
     {"ResponseOutgrowsLink", Plant::kResponseOutgrowsLink},
     {"PlainSizeDecidesOnChunks", Plant::kPlainSizeDecidesOnChunks},
     {"BudgetCountsStoredBytes", Plant::kBudgetCountsStoredBytes},
+    {"AckIgnoresOwner", Plant::kAckIgnoresOwner},
+    {"AckIgnoresPosition", Plant::kAckIgnoresPosition},
+    {"RepeatedAckIsDropped", Plant::kRepeatedAckIsDropped},
+    {"NodeVouchesForSilentClient", Plant::kNodeVouchesForSilentClient},
+    {"ResumeForgetsClaims", Plant::kResumeForgetsClaims},
+    {"LeaseFromEarlierHeartbeat", Plant::kLeaseFromEarlierHeartbeat},
+    {"LockAdoptsForeignValue", Plant::kLockAdoptsForeignValue},
 };
 
 }  // namespace

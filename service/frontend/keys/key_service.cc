@@ -5,6 +5,7 @@
 #include "quorum/v1/key.pb.h"
 #include "service/frontend/keys/get.h"
 #include "service/frontend/keys/list.h"
+#include "service/frontend/keys/lock.h"
 #include "service/frontend/keys/table/key_tables.h"
 #include "service/frontend/keys/watch/watch.h"
 #include "service/frontend/keys/write/expiry.h"
@@ -44,6 +45,7 @@ KeyService::KeyService(const std::shared_ptr<KeyTables>& tables)
                                      [this](ServerCall& call, const RequestReader& reader) {
                                        ServeBatch(batches_, call, reader);
                                      });
+  Add("Lock", ServeLock);
   AddCall<v1::ListRequest, v1::ListResponse>(
       "List", [this](const auto& call) { ServeList(*tables_, call); });
   AddStream<v1::WatchRequest>("Watch", [this](const auto& request, const CallOptions& options) {

@@ -87,6 +87,13 @@ constexpr Rights kBatch = Needs(Right::kAnyGrant)
 // A waiter can delay others, so it needs `write` and `read`, as an acquire does. It counts as a
 // read, because waiters must not use up the quota of the holder's renewals.
 constexpr Rights kAwaitTurn = kKeyReading.RaisedBy("topic", Right::kWrite).ReadingBy("topic");
+// The steps of these two are inner calls (inner_calls.h), which have the rights and byte quotas of
+// their own rows.
+constexpr Rights kLock = kAwaitTurn.NoRateLimit();
+constexpr Rights kConsume = Needs(Right::kRead)
+                                .On("topic group", Rights::Naming::kOptional)
+                                .Exempting("resume_token")
+                                .NoRateLimit();
 // A member whose appends use up its quota must not lose its partitions for lack of heartbeats.
 constexpr Rights kLeading =
     Needs(Right::kFence)
@@ -126,6 +133,7 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.LogService/AppendStream", kAppendBatch, kRecords, Repeat::kNever},
     {"/quorum.v1.LogService/Tail", kReading, kPlain, Repeat::kAlways},
     {"/quorum.v1.LogService/TailMany", kTailMany, kLists, Repeat::kNever},
+    {"/quorum.v1.LogService/Consume", kConsume, kPlain, Repeat::kNever},
     {"/quorum.v1.LogService/Read", kReading, kPlain, Repeat::kAlways},
     {"/quorum.v1.LogService/Get", kKeyReading, kPlain, Repeat::kAlways},
     {"/quorum.v1.LogService/ListOffsets", kDescribing.Exempting("topics.topic_id"), kLists,
@@ -138,6 +146,7 @@ constexpr Method kMethods[] = {
     {"/quorum.v1.KeyService/Delete", kKeyWriting, kPlain, Repeat::kNever},
     {"/quorum.v1.KeyService/Txn", kTxn, kPlain, Repeat::kNever},
     {"/quorum.v1.KeyService/Batch", kBatch, kPlain, Repeat::kNever},
+    {"/quorum.v1.KeyService/Lock", kLock, kName, Repeat::kAlways},
     {"/quorum.v1.KeyService/List", kListing, kPlain, Repeat::kAlways},
     {"/quorum.v1.KeyService/Watch", kReading.ForKeys("keys"), kPlain, Repeat::kAlways},
 

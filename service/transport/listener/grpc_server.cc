@@ -88,8 +88,11 @@ std::optional<CallLoad> BacklogLoadOf(absl::string_view path) {
   absl::ConsumePrefix(&path, "/quorum.v1.");
   // Other nodes ask for a ReadIndex with it, and probe a replaced leader.
   if (path == "LogService/ListOffsets") return std::nullopt;
+  // A member that returns too late loses its partitions.
+  if (path == "LogService/Consume") return std::nullopt;
   // The backlog reads no request, and any of these may renew a lease.
-  if (path == "KeyService/Put" || path == "KeyService/Txn" || path == "CommitService/Commit") {
+  if (path == "KeyService/Put" || path == "KeyService/Txn" || path == "KeyService/Lock" ||
+      path == "CommitService/Commit") {
     return CallLoad::kUrgent;
   }
   if (path == "KeyService/Batch") return CallLoad::kBatch;
