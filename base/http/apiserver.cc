@@ -59,12 +59,19 @@ absl::StatusOr<std::string> ReadAccountIssuer(const std::string& account_dir) {
   return absl::UnavailableError(absl::StrCat(account_dir, "/token is no JWT with an issuer"));
 }
 
+absl::StatusOr<std::string> ReadAccountNamespace(const std::string& account_dir) {
+  absl::StatusOr<std::string> space = ReadAccountFile(account_dir, "namespace");
+  if (!space.ok() || IsKubernetesName(*space)) return space;
+  return absl::UnavailableError(absl::StrCat(account_dir, "/namespace holds no name"));
+}
+
 absl::StatusOr<HttpReply> CallApiserver(const Address& apiserver, const std::string& account_dir,
-                                        const std::string& path, const std::string& body) {
+                                        const std::string& path, const std::string& body,
+                                        Method method) {
   const absl::StatusOr<std::string> token = ReadAccountFile(account_dir, "token");
   if (!token.ok()) return token.status();
   absl::StatusOr<HttpReply> reply =
-      SendHttp({apiserver, path, body, absl::StrCat(account_dir, "/ca.crt"), *token});
+      SendHttp({apiserver, path, body, absl::StrCat(account_dir, "/ca.crt"), *token, method});
   if (reply.ok()) return reply;
   return absl::UnavailableError(
       absl::StrCat("the apiserver at ", apiserver.ToString(), ": ", reply.status().message()));
@@ -72,11 +79,8 @@ absl::StatusOr<HttpReply> CallApiserver(const Address& apiserver, const std::str
 
 absl::StatusOr<HttpReply> CallNamespace(const Address& apiserver, const std::string& account_dir,
                                         const std::string& resource, const std::string& body) {
-  const absl::StatusOr<std::string> space = ReadAccountFile(account_dir, "namespace");
+  const absl::StatusOr<std::string> space = ReadAccountNamespace(account_dir);
   if (!space.ok()) return space.status();
-  if (!IsKubernetesName(*space)) {
-    return absl::UnavailableError(absl::StrCat(account_dir, "/namespace holds no name"));
-  }
   return CallApiserver(apiserver, account_dir,
                        absl::StrCat("/api/v1/namespaces/", *space, "/", resource), body);
 }

@@ -25,9 +25,12 @@ bool IsKubernetesName(const std::string& text);
 // changes.
 absl::StatusOr<std::string> ReadAccountIssuer(const std::string& account_dir);
 
-// `account_dir` holds the files token and ca.crt. A request with a `body` is a POST.
+absl::StatusOr<std::string> ReadAccountNamespace(const std::string& account_dir);
+
+// `account_dir` holds the files token and ca.crt.
 absl::StatusOr<HttpReply> CallApiserver(const Address& apiserver, const std::string& account_dir,
-                                        const std::string& path, const std::string& body = "");
+                                        const std::string& path, const std::string& body = "",
+                                        Method method = Method::kGetOrPost);
 
 // The same for a `resource` in the account's namespace, such as "configmaps/NAME".
 absl::StatusOr<HttpReply> CallNamespace(const Address& apiserver, const std::string& account_dir,

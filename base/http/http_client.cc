@@ -42,10 +42,14 @@ absl::StatusOr<HttpReply> ExchangeHttp(httplib::ClientImpl& client, const HttpRe
   client.set_write_timeout(kHttpWaitSeconds);
   HttpReply reply;
   httplib::Request sent;
+  const bool applies = request.method == Method::kApply;
   sent.method = request.body.empty() ? "GET" : "POST";
+  if (request.method != Method::kGetOrPost) sent.method = applies ? "PATCH" : "DELETE";
   sent.path = request.path;
   sent.body = request.body;
-  if (!request.body.empty()) sent.set_header("Content-Type", "application/json");
+  if (!request.body.empty()) {
+    sent.set_header("Content-Type", applies ? "application/apply-patch+yaml" : "application/json");
+  }
   sent.content_receiver = [&reply](const char* data, size_t size, uint64_t, uint64_t) {
     reply.body.append(data, size);
     return reply.body.size() <= kHttpBodyBytesMax;

@@ -11,16 +11,24 @@
 
 namespace quorum::http {
 
+enum class Method {
+  // A request with a body is a POST of JSON, and one without is a GET.
+  kGetOrPost,
+  // A server-side apply of Kubernetes: a PATCH that creates or updates an object.
+  kApply,
+  kDelete,
+};
+
 struct HttpRequest {
   Address server;
   std::string path;
-  // A request with a body is a POST of JSON, and one without is a GET.
   std::string body = {};
   // If it is set, the request uses TLS, and the server needs a certificate for its host from one of
   // the CAs in this file.
   std::string ca_file = {};
   // Only with TLS.
   std::string bearer_token = {};
+  Method method = Method::kGetOrPost;
 };
 
 struct HttpReply {

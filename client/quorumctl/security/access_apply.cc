@@ -124,10 +124,7 @@ ExitCode AccessApply::Run(Session& session) {
   }
   const ExitCode code = SendAccessChanges(what, *calls, dry_run, session);
   if (code != ExitCode::kDone) return code;
-  for (const v1::AlterAccessRequest& change : changes) {
-    session.Tell({{"change", AccessCommandLine(change)}, {"done", !dry_run}},
-                 (dry_run ? "would do: " : "done: ") + AccessCommandLine(change));
-  }
+  TellAccessChanges(changes, dry_run, session);
   if (changes.empty() && !session.json) session.Tell({}, "nothing to change");
   if (prune && !prune_tokens && !unlisted.empty()) {
     session.Warn(absl::StrCat("tokens that the file lacks stay valid without --prune-tokens: ",

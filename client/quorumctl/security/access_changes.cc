@@ -206,6 +206,13 @@ ExitCode SendAccessChanges(const std::string& what, const AccessChanges& calls, 
   return ExitCode::kDone;
 }
 
+void TellAccessChanges(const AccessChanges& changes, bool dry_run, const Session& session) {
+  for (const v1::AlterAccessRequest& change : changes) {
+    session.Tell({{"change", AccessCommandLine(change)}, {"done", !dry_run}},
+                 (dry_run ? "would do: " : "done: ") + AccessCommandLine(change));
+  }
+}
+
 ExitCode AccessChange::Run(Session& session) {
   const std::string what = AccessCommandLine(change);
   // The cluster takes the deletion of what does not exist, so a typing error would go unnoticed.

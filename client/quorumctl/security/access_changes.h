@@ -23,6 +23,9 @@ inline constexpr char kAccessListHint[] = "quorumctl access list";
 ExitCode SendAccessChanges(const std::string& what, const AccessChanges& calls, bool dry_run,
                            const Session& session);
 
+// Prints each of these changes of one entry.
+void TellAccessChanges(const AccessChanges& changes, bool dry_run, const Session& session);
+
 // A subcommand that adds or deletes one entry.
 struct AccessChange : Command {
   // Filled by Check.

@@ -4,6 +4,7 @@
 #include <limits>
 #include <map>
 #include <set>
+#include <sstream>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -166,6 +167,19 @@ absl::StatusOr<AccessFile> ReadAccessFile(text::ByteSource& source) {
     }
   }
   return AccessFile{std::move(lists), file->contains("tokens") && file->at("tokens").is_array()};
+}
+
+absl::StatusOr<AccessFile> ParseAccessFile(const std::string& content) {
+  std::istringstream stream(content);
+  text::StreamSource source(stream);
+  return ReadAccessFile(source);
+}
+
+Json AccessJson(const AccessLists& lists) {
+  Json json = ToJson(lists);
+  json.erase("nextPageToken");
+  for (Json& token : json["tokens"]) token.erase("sha256");
+  return json;
 }
 
 std::vector<v1::AlterAccessRequest> PlanAccess(const AccessLists& wanted,

@@ -15,6 +15,7 @@
 
 #include "absl/status/statusor.h"
 #include "base/text/byte_source.h"
+#include "client/quorumctl/cli/json.h"
 #include "quorum/v1/admin.pb.h"
 
 namespace quorum::client::quorumctl {
@@ -29,6 +30,10 @@ struct AccessFile {
 
 // Safe on arbitrary input. An error names the line or the entry, but not the file.
 absl::StatusOr<AccessFile> ReadAccessFile(text::ByteSource& source);
+absl::StatusOr<AccessFile> ParseAccessFile(const std::string& content);
+
+// The content of such a file.
+Json AccessJson(const AccessLists& lists);
 
 // Reads a size above 0, such as "10MiB".
 std::optional<uint64_t> ParseRate(const std::string& text);

@@ -10,6 +10,7 @@
 #include "client/quorumctl/cli/roles.h"
 #include "client/quorumctl/cli/table.h"
 #include "client/quorumctl/cli/verb.h"
+#include "client/quorumctl/security/access_file.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -113,10 +114,7 @@ struct AccessList : Command {
     if (!lists.ok()) {
       return session.Fail(CallKind::kRead, "list access", lists.error(), "quorumctl status");
     }
-    Json json = ToJson(lists.value());
-    json.erase("nextPageToken");
-    for (Json& token : json["tokens"]) token.erase("sha256");
-    return session.Show(json, AccessText(lists.value()));
+    return session.Show(AccessJson(lists.value()), AccessText(lists.value()));
   }
 };
 
@@ -131,7 +129,7 @@ struct AccessWhoami : Command {
   }
 };
 
-const VerbGroup kAccessGroup("access", kAccessHelp, "grant revoke list whoami apply");
+const VerbGroup kAccessGroup("access", kAccessHelp, "grant revoke list whoami apply sync");
 const Verb<AccessList> kAccessList("access list", kAccessListHelp);
 const Verb<AccessWhoami> kAccessWhoami("access whoami", kAccessWhoamiHelp);
 

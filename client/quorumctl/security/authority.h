@@ -13,6 +13,9 @@
 
 namespace quorum::client::quorumctl {
 
+// The lifetime of a certificate that all nodes share, which nothing renews on Kubernetes.
+inline constexpr int32_t kSharedCertificateDays = 3650;
+
 // PEM text. The key is PKCS#8, which the clients in all five languages can read.
 struct KeyPair {
   std::string certificate;

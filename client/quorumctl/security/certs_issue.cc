@@ -51,7 +51,8 @@ Examples:
   quorumctl certs node 4 --dir=pki --renew
 
 The files go to pki/node-N, or with --shared to pki/nodes. The certificate also has the DNS name
-quorum, for --tls-server-name. --renew without --host keeps the hosts.)";
+quorum, for --tls-server-name. --renew without --host keeps the hosts. With --shared, the default
+of --days is 3650. No certificate outlives its CA.)";
 
 constexpr char kCertsClientHelp[] = R"(Issue a client certificate for the principal cn:NAME.
 
@@ -239,8 +240,9 @@ struct CertsNode : CertsIssue {
     options.Text("--host", &lists, "A DNS name or IP address of the node; may be repeated");
     CertsIssue::Declare(options);
   }
-  std::string Check(const Globals&) override {
+  std::string Check(const Globals& globals) override {
     if (node == 0 && !shared) return "certs node needs the id of a node, or --shared";
+    if (shared && !globals.given.contains("--days")) days = kSharedCertificateDays;
     if (lists.empty() && !renew) return "certs node needs --host";
     const absl::StatusOr<std::vector<std::string>> hosts = ParseHosts(lists);
     if (!hosts.ok()) return absl::StrCat("--host: ", hosts.status().message());
@@ -262,7 +264,8 @@ struct CertsClient : CertsIssue {
   }
 };
 
-const VerbGroup kCertsGroup("certs", kCertsHelp, "init node client secret check");
+const VerbGroup kCertsGroup("certs", kCertsHelp,
+                            "init node client check secret rotate publish export");
 const Verb<CertsInit> kCertsInit("certs init", kCertsInitHelp);
 const Verb<CertsNode> kCertsNode("certs node", kCertsNodeHelp);
 const Verb<CertsClient> kCertsClient("certs client", kCertsClientHelp);

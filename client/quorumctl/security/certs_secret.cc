@@ -1,20 +1,23 @@
-// `quorumctl certs secret`. The apiserver creates an object only if it is absent, and the ConfigMap
-// is made from the stored Secret. So runs that overlap, or that end halfway, agree on one CA.
+// `quorumctl certs secret`, and `certs export`, which brings a deleted Secret back.
+//
+// The apiserver creates an object only if it is absent, and the ConfigMap is made from the stored
+// Secret. So runs that overlap, or that end halfway, agree on one CA. The ConfigMap is read first
+// and created last. If it exists without the Secret, clients therefore trust a CA whose Secret was
+// deleted, and a new one would lock them out.
 
-#include <cstdint>
-#include <optional>
+#include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "base/http/apiserver.h"
-#include "base/net/address.h"
+#include "absl/strings/str_join.h"
+#include "base/tls/certificate.h"
 #include "base/tls/openssl.h"
+#include "base/tls/tls_files.h"
 #include "client/quorumctl/cli/verb.h"
-#include "client/quorumctl/security/authority.h"
-#include "client/quorumctl/security/holder_names.h"
+#include "client/quorumctl/security/secret_command.h"
 
 namespace quorum::client::quorumctl {
 namespace {
@@ -25,15 +28,18 @@ Examples:
   quorumctl certs secret quorum-tls --config-map=quorum-ca --cluster-id=quorum
 
 The Helm chart runs this in a pod whose service account may create and get both objects. Objects
-that exist stay unchanged. The certificate is valid for ten years. The key of its new CA is
-discarded, so nobody can issue another certificate, and clients use tokens.)";
+that exist stay unchanged, and the command refuses if only the ConfigMap exists. The certificate is
+valid for ten years. The key of its new CA is discarded, so nobody can issue another certificate,
+and clients use tokens.)";
+
+constexpr char kCertsExportHelp[] = R"(Print a TLS directory as a Kubernetes Secret, with its key.
+
+Examples:
+  quorumctl certs export quorum-tls --dir=/etc/quorum-tls | kubectl create -f -
+
+A running pod keeps the files of a deleted Secret, so this command can bring that Secret back.)";
 
 constexpr char kCreatingSecret[] = "create the Secret and the ConfigMap";
-constexpr int32_t kSecretDays = 3650;
-
-std::optional<std::string> ParseObjectName(const std::string& text) {
-  return http::IsKubernetesName(text) ? std::optional(text) : std::nullopt;
-}
 
 // Either bundle may have further CAs during a CA rotation.
 bool ShareAuthority(const std::string& first, const std::string& second) {
@@ -48,61 +54,35 @@ bool ShareAuthority(const std::string& first, const std::string& second) {
   return false;
 }
 
-struct CertsSecret : Command {
-  std::string secret;
-  std::string config_map;
-  std::string cluster_id;
-  std::vector<std::string> lists;
-  Address apiserver;
-  std::string account_dir;
-  // Filled by Check.
-  Holder nodes;
-
-  void Declare(Options& options) override {
-    constexpr char kName[] = "a name of lower-case letters, digits, - and .";
-    options.Value("SECRET", &secret, ParseObjectName, kName, "The Secret for the nodes").Required();
-    options
-        .Value("--config-map", &config_map, ParseObjectName, kName,
-               "The ConfigMap with the Secret's ca.crt, for clients")
-        .Required();
-    options.Name("--cluster-id", &cluster_id, "The cluster id, as for quorumd format").Required();
-    options.Text("--host", &lists, "A DNS name or IP address of the nodes; may be repeated");
-    options.Value("--kube-api", &apiserver, ParseHttpsUrl, "https://HOST:PORT", "The apiserver")
-        .Default("https://kubernetes.default.svc");
-    options.NonEmpty("--kube-account-dir", &account_dir, "The service account's files")
-        .Path()
-        .Default(http::kAccountDir);
-  }
-  std::string Check(const Globals&) override {
-    const absl::StatusOr<std::vector<std::string>> hosts = ParseHosts(lists);
-    if (!hosts.ok()) return absl::StrCat("--host: ", hosts.status().message());
-    nodes.hosts = *hosts;
-    return "";
-  }
-  bool NeedsCluster() const override { return false; }
+struct CertsSecret : IssuingSecretCommand {
   ExitCode Run(Session& session) override;
 
-  // Creates the object unless it exists, and returns the stored value of its key ca.crt. The object
-  // has no labels and no owner, so that no uninstall or sync deletes it.
-  absl::StatusOr<std::string> Ensure(const std::string& resource, const std::string& name,
-                                     const Json& data, const Session& session) const {
-    const std::string path = absl::StrCat(resource, "/", name);
-    absl::StatusOr<http::HttpReply> reply = http::CallNamespace(apiserver, account_dir, path);
-    if (reply.ok() && reply->status == 404) {
-      const Json object = {{"metadata", {{"name", name}}}, {"data", data}};
-      reply = http::CallNamespace(apiserver, account_dir, resource, object.dump());
+  // Returns the stored object. Unless `found` exists, it gets `data`, and is created.
+  absl::StatusOr<KubeObject> Ensure(KubeObject found, std::map<std::string, std::string> data,
+                                    const Session& session) const {
+    absl::StatusOr<KubeObject> stored = found;
+    bool created = false;
+    if (!found.exists) {
+      found.data = std::move(data);
+      stored = kube.Create(found);
+      created = stored.ok();
+      if (absl::IsAlreadyExists(stored.status())) stored = kube.Get(found);
     }
-    if (reply.ok() && reply->status == 409)
-      reply = http::CallNamespace(apiserver, account_dir, path);
-    if (!reply.ok()) return reply.status();
-    const bool created = reply->status == 201;
-    if (!created && reply->status != 200) {
-      return absl::UnavailableError(
-          http::ExplainApiRefusal(*reply, absl::StrCat("a Role to get and create ", path).c_str()));
+    if (!stored.ok()) return stored;
+    session.Tell({{"object", found.Path()}, {"created", created}},
+                 absl::StrCat(created ? "created " : "kept ", found.Path()));
+    return stored;
+  }
+
+  void WarnOfMissingHosts(const KubeObject& stored, const Session& session) const {
+    std::vector<std::string> missing;
+    for (const std::string& host : nodes.hosts) {
+      if (!tls::MatchesHost(stored.ValueOf(tls::kCertificateFile), host)) missing.push_back(host);
     }
-    session.Tell({{"object", path}, {"created", created}},
-                 absl::StrCat(created ? "created " : "kept ", path));
-    return http::TextInJson(reply->body, "/data/ca.crt");
+    if (missing.empty()) return;
+    session.Warn(absl::StrCat("the certificate lacks the names ", absl::StrJoin(missing, ", "),
+                              "; if clients need them, follow \"Renew the certificate\" in "
+                              "deploy/README.md"));
   }
 };
 
@@ -111,30 +91,61 @@ ExitCode CertsSecret::Run(Session& session) {
     return session.Abort(ExitCode::kFailed, kCreatingSecret, std::string(status.message()),
                          "fix the cause, and run the command again");
   };
-  const KeyPair ca = Authority::Make(cluster_id);
-  const KeyPair pair = Authority::Of(ca)->Issue(nodes, kSecretDays);
-  const Json files = {{"ca.crt", absl::Base64Escape(ca.certificate)},
-                      {"tls.crt", absl::Base64Escape(pair.certificate)},
-                      {"tls.key", absl::Base64Escape(pair.key)}};
-  const absl::StatusOr<std::string> stored = Ensure("secrets", secret, files, session);
+  absl::StatusOr<KubeObject> trusted = kube.Get({KubeObject::Kind::kConfigMap, config_map});
+  if (!trusted.ok()) return fail(trusted.status());
+  absl::StatusOr<KubeObject> stored = kube.Get(secret);
   if (!stored.ok()) return fail(stored.status());
-  std::string authorities;
-  if (!absl::Base64Unescape(*stored, &authorities) || !tls::ReadX509s(authorities).ok()) {
-    return session.Abort(ExitCode::kRefused, kCreatingSecret,
-                         absl::StrCat("the Secret ", secret, " has no ca.crt with a certificate"),
+  if (!stored->exists && trusted->exists) {
+    return session.Abort(
+        ExitCode::kRefused, kCreatingSecret,
+        absl::StrCat("the Secret ", secret.name, " is missing, and a new CA would lock out the ",
+                     "clients that trust the ConfigMap ", config_map),
+        "restart no pod, and follow \"Bring a deleted Secret back\" in deploy/README.md");
+  }
+  stored = Ensure(*stored, IssueFiles(), session);
+  if (!stored.ok()) return fail(stored.status());
+  if (const absl::Status status = CheckAuthorities(*stored); !status.ok()) {
+    return session.Abort(ExitCode::kRefused, kCreatingSecret, std::string(status.message()),
                          "add that key, or choose another name");
   }
-  const absl::StatusOr<std::string> trusted =
-      Ensure("configmaps", config_map, {{"ca.crt", authorities}}, session);
+  WarnOfMissingHosts(*stored, session);
+  const std::string authorities = stored->ValueOf(tls::kAuthoritiesFile);
+  trusted = Ensure(*trusted, {{tls::kAuthoritiesFile, authorities}}, session);
   if (!trusted.ok()) return fail(trusted.status());
-  if (ShareAuthority(authorities, *trusted)) return ExitCode::kDone;
+  if (ShareAuthority(authorities, trusted->ValueOf(tls::kAuthoritiesFile))) return ExitCode::kDone;
   return session.Abort(
       ExitCode::kRefused, kCreatingSecret,
-      absl::StrCat("the ConfigMap ", config_map, " has no CA of the Secret ", secret),
+      absl::StrCat("the ConfigMap ", config_map, " has no CA of the Secret ", secret.name),
       "delete the ConfigMap if the Secret is right, and run the command again");
 }
 
+struct CertsExport : Command {
+  KubeObject secret{KubeObject::Kind::kSecret, ""};
+  std::string dir;
+
+  void Declare(Options& options) override {
+    DeclareKubeName(options, "SECRET", &secret.name, "The name of the Secret").Required();
+    options.NonEmpty("--dir", &dir, "A directory for --tls-dir").Path().Required();
+  }
+  bool NeedsCluster() const override { return false; }
+
+  ExitCode Run(Session& session) override {
+    for (const char* name : {tls::kAuthoritiesFile, tls::kCertificateFile, tls::kKeyFile}) {
+      const absl::StatusOr<std::string> content =
+          tls::ReadCredentialFile(absl::StrCat(dir, "/", name));
+      if (!content.ok()) {
+        return session.Abort(ExitCode::kFailed, "export " + dir,
+                             std::string(content.status().message()),
+                             "name a directory with ca.crt, tls.crt and tls.key");
+      }
+      secret.data[name] = *content;
+    }
+    return session.Show(secret.Manifest(), Line(secret.Manifest()));
+  }
+};
+
 const Verb<CertsSecret> kCertsSecret("certs secret", kCertsSecretHelp);
+const Verb<CertsExport> kCertsExport("certs export", kCertsExportHelp);
 
 }  // namespace
 }  // namespace quorum::client::quorumctl

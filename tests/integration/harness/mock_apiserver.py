@@ -7,10 +7,12 @@ import socket
 import ssl
 import subprocess
 import threading
+import urllib.parse
 from collections.abc import Callable
 from typing import Any
 
-_NAMESPACE = "/api/v1/namespaces/shop/"
+_NAMESPACES = "/api/v1/namespaces/"
+_JOBS = "/apis/batch/v1/namespaces/shop/jobs"
 
 
 def make_certificate(stem: str, address: str) -> None:
@@ -31,6 +33,12 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         self._serve(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+
+    def do_PATCH(self) -> None:
+        self.do_POST()
+
+    def do_DELETE(self) -> None:
+        self._serve(None)
 
     def _serve(self, posted: Any) -> None:
         api = self.server
@@ -56,18 +64,41 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             return 200, api.key_set
         if self.path == "/.well-known/openid-configuration":
             return (200, {"issuer": api.issuer}) if api.issuer else (404, {"message": "not found"})
-        resource, _, name = self.path.removeprefix(_NAMESPACE).partition("/")
+        url = urllib.parse.urlsplit(self.path)
+        if (self.command, url.path) == ("DELETE", _JOBS):
+            api.job_selectors += urllib.parse.parse_qs(url.query)["labelSelector"]
+            return 200, {}
+        space, _, rest = url.path.removeprefix(_NAMESPACES).partition("/")
+        resource, _, name = rest.partition("/")
         objects = {"configmaps": api.objects, "secrets": api.secrets}.get(resource)
+        if space != "shop" and resource == "configmaps":
+            if space not in api.other_namespaces:
+                return 403, {"message": "configmaps is forbidden"}
+            objects = api.other_namespaces[space]
         if objects is None:
             return 400, {"message": "bad request"}
         if posted is None:
             found = objects.get(name)
             return (404, {"message": "not found"}) if found is None else (200, found)
+        if self.command == "PATCH":
+            return self._apply(objects, name, posted)
         if name or self.headers["Content-Type"] != "application/json":
             return 400, {"message": "bad request"}
         if objects.setdefault(posted["metadata"]["name"], posted) is not posted:
             return 409, {"message": "already exists"}
+        posted["metadata"]["resourceVersion"] = "1"
         return 201, posted
+
+    def _apply(self, objects: dict[str, Any], name: str, posted: Any) -> tuple[int, Any]:
+        """A server-side apply by the only manager of the object."""
+        if self.headers["Content-Type"] != "application/apply-patch+yaml":
+            return 415, {"message": "unsupported media type"}
+        version = objects.get(name, {}).get("metadata", {}).get("resourceVersion", "0")
+        if posted["metadata"].get("resourceVersion", version) != version:
+            return 409, {"message": "the object has been modified"}
+        posted["metadata"]["resourceVersion"] = str(int(version) + 1)
+        objects[name] = posted
+        return 200, posted
 
     def log_message(self, *_: Any) -> None:
         pass
@@ -84,6 +115,10 @@ class MockApiserver(http.server.ThreadingHTTPServer):
         self.account = account
         self.objects: dict[str, Any] = {}
         self.secrets: dict[str, Any] = {}
+        # The ConfigMaps of the further namespaces in which the account has rights.
+        self.other_namespaces: dict[str, dict[str, Any]] = {}
+        # The label selectors of the requests to delete Jobs.
+        self.job_selectors: list[str] = []
         self.key_set: Any = {"keys": []}
         # Empty for an apiserver without a discovery document.
         self.issuer = ""

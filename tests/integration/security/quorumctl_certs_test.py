@@ -5,6 +5,7 @@ usage: quorumctl_certs_test.py QUORUMD QUORUMCTL
 
 import shutil
 import stat
+from datetime import UTC, datetime
 
 import case_report
 from local_cluster import free_port
@@ -45,6 +46,15 @@ class CertsTest(QuorumctlCase):
         self.assertGreater(new["expireTime"], old["expireTime"])
         changed = {path for path, content in self.files().items() if content != before[path]}
         self.assertEqual(changed, {f"{self.folder}/pki/nodes/tls.{end}" for end in ("crt", "key")})
+
+    def test_a_shared_certificate_lasts_as_long_as_that_of_the_chart(self) -> None:
+        self.ctl("certs init --dir=long --cluster-id=c")
+        for words, folder, days in (("--shared", "nodes", 3650), ("1", "node-1", 365),
+                                    ("--shared --renew --days=365", "nodes", 365)):
+            self.ctl(f"certs node {words} --host=a --dir=long")
+            end = self.json(f"certs check long/{folder}")["certificate"]["expireTime"]
+            left = datetime.fromisoformat(end) - datetime.now(UTC)
+            self.assertEqual(left.days, days - 1, words)
 
     def test_bad_input_changes_no_file(self) -> None:
         before = self.files()
