@@ -151,6 +151,10 @@ class ManifestParser {
       manifest_.lacks_topics = fields["topics"] == "readable";
       manifest_.all = fields["topics"] == "all" || manifest_.lacks_topics;
       manifest_.stale = fields["ends"] == "stale";
+      if (fields.count("access") > 0) {
+        manifest_.access = ParseHexDigest(fields["access"]);
+        if (!manifest_.access.has_value()) return Unless(false);
+      }
       return Unless(absl::HexStringToBytes(fields["cluster"], &manifest_.cluster_id));
     }
     if (kind == "topic") return AddTopic(fields);
@@ -210,7 +214,7 @@ std::string LinesOfPartition(const BackupPartition& partition) {
 }  // namespace
 
 bool IsBackupFileName(const std::string& name) {
-  if (name == kManifestName || name == kPartialManifestName) return true;
+  if (name == kManifestName || name == kPartialManifestName || name == kAccessFileName) return true;
   using Halves = std::pair<absl::string_view, absl::string_view>;
   Halves file = absl::StrSplit(name, absl::MaxSplits('.', 1));
   const Halves partition = absl::StrSplit(file.first, absl::MaxSplits('-', 1));
@@ -269,9 +273,11 @@ std::string FormatManifest(const BackupManifest& manifest) {
     for (const BackupPartition& partition : topic.partitions) topics += LinesOfPartition(partition);
   }
   const char* scope = manifest.lacks_topics ? " topics=readable" : " topics=all";
-  std::string text =
-      absl::StrCat(kManifestMagic, "2 cluster=", absl::BytesToHexString(manifest.cluster_id),
-                   manifest.all ? scope : "", manifest.stale ? " ends=stale\n" : "\n", topics);
+  const std::string access =
+      manifest.access.has_value() ? " access=" + manifest.access->ToHex() : "";
+  std::string text = absl::StrCat(
+      kManifestMagic, "2 cluster=", absl::BytesToHexString(manifest.cluster_id),
+      manifest.all ? scope : "", access, manifest.stale ? " ends=stale\n" : "\n", topics);
   absl::StrAppend(&text, SealOf(DigestOf(text)), "\n");
   return text;
 }

@@ -13,6 +13,9 @@
 // lines before it, each with a line feed as its end. Version 1, which is only read, has no
 // line `earlier`.
 //
+// If the backup has the file access.json, the first line has its digest as `access=HEX`. Programs
+// that do not know this field ignore it, and restore the topics.
+//
 // Thread: plain values and pure functions.
 
 #pragma once
@@ -35,6 +38,8 @@ namespace quorum {
 inline constexpr char kManifestName[] = "manifest";
 // The temporary file of the next manifest, which ReplaceFile writes and then renames.
 inline constexpr char kPartialManifestName[] = "manifest.partial";
+// The ACL entries and quotas of the cluster, as `quorumctl access list -o json` prints them.
+inline constexpr char kAccessFileName[] = "access.json";
 
 // True if a backup writes a file of this name.
 bool IsBackupFileName(const std::string& name);
@@ -96,6 +101,8 @@ struct BackupManifest {
   // True if the end offsets may come from a lagging replica, so acknowledged records may be
   // missing.
   bool stale = false;
+  // The digest of kAccessFileName; empty if the backup has no such file.
+  std::optional<Digest> access = {};
 
   bool complete() const;
 };

@@ -38,6 +38,8 @@ What is copied:
     before the backup began.
   - After an interruption, the same command resumes. It never modifies a complete backup.
   - Only the owner can read the files.
+  - If you have the role admin, --all also saves the ACL entries and quotas as access.json, for
+    restore --grants. It saves no secret of a token.
   - If no node can confirm the partition counts, as without a controller, the backup is saved but
     fails. It prunes nothing, and verify --complete refuses it.
 

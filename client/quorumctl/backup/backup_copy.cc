@@ -19,6 +19,7 @@
 #include "base/digest.h"
 #include "base/log/record_image.h"
 #include "base/system_clock.h"
+#include "client/quorumctl/backup/backup_access.h"
 #include "client/quorumctl/backup/backup_base.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_stream.h"
@@ -271,6 +272,7 @@ class BackupRun {
 
   std::optional<Error> Run() {
     if (auto error = Save()) return error;
+    if (auto error = CopyAccess()) return error;
     std::vector<BackupTopic>& topics = manifest_.topics;
     for (auto topic = topics.begin(); topic != topics.end();) {
       std::optional<Error> error;
@@ -290,10 +292,22 @@ class BackupRun {
     return Save();
   }
 
-  // The error of the last topic that could not be read.
+  // The error of the last topic that could not be read, or that of the ACL entries.
   const std::optional<Error>& omission() const { return omission_; }
 
  private:
+  // The records are saved even if the cluster does not list its ACL entries.
+  std::optional<Error> CopyAccess() {
+    if (!manifest_.all || manifest_.access.has_value()) return std::nullopt;
+    const Result<std::optional<AccessLists>> lists = FetchAccess(session_);
+    if (!lists.ok()) {
+      session_.Note("the ACL entries are left out: " + WhyLine(lists.error()));
+      if (!omission_.has_value()) omission_ = lists.error();
+    }
+    if (!lists.ok() || !lists.value().has_value()) return std::nullopt;
+    return WriteAccess(path_, *lists.value(), &manifest_);
+  }
+
   // A backup of all topics goes on without one that was deleted or cannot be read. A failure of the
   // local disk or of the connection stops it instead, so that it can resume.
   bool LeaveOut(const std::string& topic, const Error& error) {
@@ -493,6 +507,7 @@ ExitCode CopyTopics(const Backup& command, const Session& session) {
   if (error.has_value()) return session.GiveUp(what, *error, AdviceAfterCopy(*error, command));
   for (const BackupTopic& topic : manifest.value().topics)
     TellTopic("saved", topic, manifest.value(), session);
+  TellAccess("saved", manifest.value(), session);
   WarnOfGaps(manifest.value(), session);
   return ConcludeCopy(what, command, manifest.value(), run.omission(), session);
 }

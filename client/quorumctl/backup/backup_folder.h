@@ -8,6 +8,8 @@
 //                                      in place
 //   TOPIC_ID-INDEX.records             read from the cluster by this backup
 //
+// The folder may also hold access.json (backup_access.h).
+//
 // Thread: the main thread.
 
 #pragma once

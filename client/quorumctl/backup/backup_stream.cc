@@ -78,6 +78,7 @@ std::vector<std::string> PathsOfBackup(const std::string& folder, const BackupMa
       for (const PartFile& file : FilesOf(folder, topic, index)) paths.push_back(file.path);
     }
   }
+  if (manifest.access.has_value()) paths.push_back(absl::StrCat(folder, "/", kAccessFileName));
   paths.push_back(absl::StrCat(folder, "/", kManifestName));
   return paths;
 }

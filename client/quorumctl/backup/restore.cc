@@ -19,6 +19,7 @@
 #include "absl/strings/str_cat.h"
 #include "base/backup/manifest.h"
 #include "base/mutex.h"
+#include "client/quorumctl/backup/backup_access.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_stream.h"
 #include "client/quorumctl/cli/disk_space.h"
@@ -39,7 +40,7 @@ constexpr double kCheckedTopicBytesMin = 64 << 10;
 constexpr char kRestoreHelp[] = R"(Create topics from a backup.
 
 Examples:
-  quorumctl restore --all --from=backups/monday
+  quorumctl restore --all --from=backups/monday --grants
   quorumctl restore orders --from=backups/monday --as=orders-monday
   quorumctl restore orders --from=backups/monday --replace
   aws s3 cp s3://bucket/monday.tar - | quorumctl restore --all --from=-
@@ -51,6 +52,12 @@ What is restored:
   - Given a directory of backup --into, the command uses the newest backup.
   - If the backup lacks topics, the others are restored, and the exit code is 1 unless you name
     them. quorumctl verify --help describes such backups, and tar files.
+
+ACL entries:
+  - --grants needs the role admin. After the topics, it adds the ACL entries and quotas that the
+    cluster lacks, and prints each one. It deletes nothing, and adds no entry of the role admin.
+  - An entry that was revoked after the backup returns. Tokens must be created again.
+  - Without --grants no entry changes, and a restore of all topics names the missing ones.
 
 Failures and repeats:
   - The command stops at the first topic that fails, and keeps the earlier ones.
@@ -102,6 +109,7 @@ struct Restore : Command {
   std::optional<uint64_t> replace_id;
   Epoch after_epoch;
   bool force = false;
+  bool grants = false;
 
   void Declare(Options& options) override {
     options.Text("NAME", &names, "Topics of the backup; default: all").Utf8();
@@ -117,10 +125,12 @@ struct Restore : Command {
     options.Number("--after-epoch", &after_epoch, 1, kAfterEpochMax,
                    "Give all new fencing tokens a higher epoch than this");
     options.Flag("--force", &force, "Skip the check for disk space");
+    options.Flag("--grants", &grants, "Also add the backup's ACL entries and quotas");
   }
 
   std::string Check(const Globals&) override {
     if (all && !names.empty()) return "name the topics, or give --all, but not both";
+    if (grants && !names.empty()) return "--grants is for a restore of all topics; name none";
     if (names.size() == 1 || (!name.has_value() && !replace_id.has_value())) return "";
     return "--as and --replace-id are for one topic; name it";
   }
@@ -541,10 +551,20 @@ ExitCode Restore::Run(Session& session) {
   }
   if (const auto code = force ? std::nullopt : RefuseBackupThatCannotFit(*this, checked, session))
     return *code;
+  if (const auto code = grants ? RestoreAccess(source, /*dry_run=*/true, session) : ExitCode::kDone;
+      code != ExitCode::kDone) {
+    return code;
+  }
   for (const CheckedTopic& topic : checked) {
     const ExitCode code = RestoreTopic(*this, topic, session);
     if (code != ExitCode::kDone) return code;
   }
+  // The entries come last, so that no application writes to a topic that is about to be replaced.
+  if (grants && RestoreAccess(source, /*dry_run=*/false, session) != ExitCode::kDone) {
+    session.Note("the topics are restored; the same command adds the remaining ACL entries");
+    return ExitCode::kUnknown;
+  }
+  if (!grants && names.empty()) NameMissingAccess(source, session);
   return source.Conclude("restore", names, session);
 }
 

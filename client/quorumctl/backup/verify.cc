@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "client/quorumctl/backup/backup_access.h"
 #include "client/quorumctl/backup/backup_folder.h"
 #include "client/quorumctl/backup/backup_stream.h"
 #include "client/quorumctl/cli/verb.h"
@@ -31,6 +32,15 @@ struct Verify : Command {
       if (CheckTopic(source.folder, topic, session).has_value()) {
         TellTopic("verified", topic, manifest, session);
       } else {
+        code = ExitCode::kFailed;
+      }
+    }
+    if (names.empty()) {
+      const Result<AccessLists> lists = ReadAccess(source.folder, manifest);
+      if (lists.ok()) {
+        TellAccess("verified", manifest, session);
+      } else {
+        session.GiveUp("verify the ACL entries", lists.error(), kBadBackupAdvice);
         code = ExitCode::kFailed;
       }
     }

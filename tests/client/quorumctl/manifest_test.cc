@@ -47,6 +47,13 @@ TEST(ManifestTest, Version2IsWritten_AndVersion1IsRead) {
   EXPECT_EQ(ManifestOutcome(absl::StrCat(body, "sha256=", DigestOf(body).ToHex(), "\n")), good);
 }
 
+TEST(ManifestTest, TheDigestOfTheAccessFileIsOptional) {
+  BackupManifest manifest = ManifestWithParts(0);
+  EXPECT_FALSE(ParseManifest(FormatManifest(manifest))->access.has_value());
+  manifest.access = DigestOf("{}");
+  EXPECT_TRUE(ParseManifest(FormatManifest(manifest))->access == manifest.access);
+}
+
 TEST(ManifestTest, LineEndsAndMarksOfEditorsDoNotCount) {
   const std::string good = FormatManifest(ManifestWithParts(1));
   const std::string crlf = absl::StrReplaceAll(good, {{"\n", "\r\n"}});
