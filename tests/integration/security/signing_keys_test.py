@@ -264,6 +264,21 @@ class SavedKeysTest(KubernetesCase):
         self.cluster.await_ready(1)
         self.assertEqual(self.caller(self.issuer.token("api")).reason, "OK")
 
+    def test_a_failed_save_leaves_no_retired_key_and_is_repeated(self) -> None:
+        self.cluster.start()
+        saved = Path(self.cluster.folder, "data1", "kube_keys")
+        obstacle = saved.with_suffix(".new")
+        obstacle.mkdir()
+        self.publish("next")
+        token = self.issuer.token("api", kid="next")
+        self.assertEqual(self.verdict(token).reason, "OK")
+        wait_until("the file with the retired key is gone", lambda: not saved.exists())
+        obstacle.rmdir()
+        wait_until("the keys are saved", saved.exists)
+        self.restart_without_apiserver()
+        self.cluster.await_ready(1)
+        self.assertEqual(self.caller(token).reason, "OK")
+
     def test_the_keys_of_another_cluster_are_not_used(self) -> None:
         self.cluster.start()
         self.cluster.kill(1)
