@@ -25,7 +25,7 @@ set(SCHEMAS ${QUORUM_ROOT}/proto)
 # No package has the C++ code of google/rpc, so it is compiled from the copy in proto.
 file(GLOB PROTOS RELATIVE ${SCHEMAS} ${SCHEMAS}/quorum/v1/*.proto ${SCHEMAS}/google/rpc/*.proto)
 # The client library does not call the services of these schemas.
-list(FILTER PROTOS EXCLUDE REGEX "/(node|observer|voter)\\.proto$")
+list(FILTER PROTOS EXCLUDE REGEX "/(node|observer|turn|voter)\\.proto$")
 
 set(GENERATED ${CMAKE_CURRENT_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${GENERATED})

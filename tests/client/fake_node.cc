@@ -249,6 +249,10 @@ class FakeNode::Keys : public v1::KeyService::Service {
                      BatchWriter writer) override {
     return node_.batch.Run(context, *request, writer);
   }
+  grpc::Status Lock(grpc::ServerContext* context, const v1::LockRequest* request,
+                    v1::LockResponse* response) override {
+    return node_.key_lock.Run(context, *request, response);
+  }
 
  private:
   FakeNode& node_;
@@ -267,26 +271,12 @@ class FakeNode::Commits : public v1::CommitService::Service {
   FakeNode& node_;
 };
 
-class FakeNode::Turns : public v1::TurnService::Service {
- public:
-  explicit Turns(FakeNode& node) : node_(node) {}
-
-  grpc::Status AwaitTurn(grpc::ServerContext* context, const v1::AwaitTurnRequest* request,
-                         v1::AwaitTurnResponse* response) override {
-    return node_.await_turn.Run(context, *request, response);
-  }
-
- private:
-  FakeNode& node_;
-};
-
 FakeNode::FakeNode()
     : log_(std::make_unique<Log>(*this)),
       admin_(std::make_unique<Admin>(*this)),
       lead_(std::make_unique<Coordinator>(*this)),
       keys_(std::make_unique<Keys>(*this)),
-      commits_(std::make_unique<Commits>(*this)),
-      turns_(std::make_unique<Turns>(*this)) {
+      commits_(std::make_unique<Commits>(*this)) {
   SetAnswer(probe, ClusterOf());
   init_producer.Always(
       [id = std::make_shared<std::atomic<int64_t>>(100)](
@@ -311,7 +301,6 @@ FakeNode::FakeNode()
   builder.RegisterService(lead_.get());
   builder.RegisterService(keys_.get());
   builder.RegisterService(commits_.get());
-  builder.RegisterService(turns_.get());
   server_ = builder.BuildAndStart();
   CHECK(server_ != nullptr) << "no port for the fake node";
   address_ = absl::StrCat("127.0.0.1:", port);
@@ -410,6 +399,21 @@ CommitAt(int64_t base_offset, int32_t leader_id, int64_t leader_epoch) {
     response->set_leader_id(leader_id);
     return grpc::Status::OK;
   };
+}
+
+grpc::Status GrantLock(grpc::ServerContext*, const v1::LockRequest& request,
+                       v1::LockResponse* response) {
+  response->set_ticket("held");
+  response->set_topic_id(7);
+  if (request.release()) return grpc::Status::OK;
+  v1::LockResponse::Held& held = *response->mutable_held();
+  const int64_t valid_ms = request.ttl().seconds() * 900;
+  held.mutable_valid_for()->set_seconds(valid_ms / 1000);
+  held.mutable_valid_for()->set_nanos(static_cast<int32_t>(valid_ms % 1000 * 1'000'000));
+  held.set_value(absl::StrCat(request.nonce(), "-", request.holder()));
+  held.set_leader_epoch(3);
+  held.set_offset(40);
+  return grpc::Status::OK;
 }
 
 v1::TailResponse RecordsMessage(int64_t first, int64_t last, int64_t high_watermark) {

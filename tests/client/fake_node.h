@@ -27,7 +27,6 @@
 #include "quorum/v1/key.grpc.pb.h"
 #include "quorum/v1/lead.grpc.pb.h"
 #include "quorum/v1/log.grpc.pb.h"
-#include "quorum/v1/turn.grpc.pb.h"
 
 namespace quorum::client {
 
@@ -157,7 +156,7 @@ class FakeNode {
   Script<v1::CommitRequest, v1::CommitResponse*> commit;
   // Without a handler of the test, it passes the operations to `get_key`, `txn` and `commit`.
   Script<v1::BatchRequest, BatchWriter> batch;
-  Script<v1::AwaitTurnRequest, v1::AwaitTurnResponse*> await_turn;
+  Script<v1::LockRequest, v1::LockResponse*> key_lock;
 
  private:
   class Log;
@@ -165,14 +164,12 @@ class FakeNode {
   class Coordinator;
   class Keys;
   class Commits;
-  class Turns;
 
   const std::unique_ptr<Log> log_;
   const std::unique_ptr<Admin> admin_;
   const std::unique_ptr<Coordinator> lead_;
   const std::unique_ptr<Keys> keys_;
   const std::unique_ptr<Commits> commits_;
-  const std::unique_ptr<Turns> turns_;
   std::unique_ptr<grpc::Server> server_;
   std::string address_;
 };
@@ -221,6 +218,10 @@ grpc::Status HangUntilCancelled(grpc::ServerContext* context);
 // A handler that answers an append with this offset, leader and epoch.
 std::function<grpc::Status(grpc::ServerContext*, const v1::AppendRequest&, v1::AppendResponse*)>
 CommitAt(int64_t base_offset, int32_t leader_id = 1, int64_t leader_epoch = 3);
+
+// A handler that grants or renews a lock with the token (3, 40) in the topic 7.
+grpc::Status GrantLock(grpc::ServerContext* context, const v1::LockRequest& request,
+                       v1::LockResponse* response);
 
 // A message of a tail with the records from `first` to `last`. Their values are v<offset>.
 v1::TailResponse RecordsMessage(int64_t first, int64_t last, int64_t high_watermark);

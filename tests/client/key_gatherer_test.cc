@@ -277,6 +277,7 @@ TEST_F(KeyGathererTest, LargeValuesLeasesAndLocks_GoAlone) {
   OccupyNode();
   EXPECT_TRUE(kv_->Put("k", std::string(KeyGatherer::kOperationBytesMax, 'v')).ok());
   EXPECT_TRUE(kv_->Put("k", "v", {IfAbsent(), kLong}).ok());
+  node_.key_lock.Always(GrantLock);
   const std::optional<Error> error = kv_->Lock(
       "lock", {kLong}, [](const KeyLock& lock) { EXPECT_TRUE(lock.Txn({.deletes = {"k"}}).ok()); });
   EXPECT_FALSE(error.has_value());

@@ -11,7 +11,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/mutex.h"
 #include "client/cpp/calls/client_core.h"
 #include "client/cpp/calls/waiter.h"
 #include "client/key_stub.h"
@@ -29,6 +28,7 @@ class KVTest : public testing::Test {
     written_.add_entries()->set_offset(40);
     SetAnswer(node_.txn, written_);
     node_.commit.Always(Commits(/*duplicate=*/false));
+    node_.key_lock.Always(GrantLock);
   }
 
   static ClientOptions OptionsOfNode(const FakeNode& node) {
@@ -93,12 +93,16 @@ class KVTest : public testing::Test {
     return text;
   }
 
-  std::string TurnsSent() {
-    std::string text;
-    for (const v1::TxnRequest& request : node_.txn.requests()) {
-      text += std::string(v1::Turn_Name(request.turn())).substr(std::string("TURN_").size()) + " ";
-    }
-    return text;
+  static grpc::Status LetWait(grpc::ServerContext*, const v1::LockRequest&,
+                              v1::LockResponse* response) {
+    response->set_ticket("waiting");
+    return grpc::Status::OK;
+  }
+
+  static grpc::Status LoseLock(grpc::ServerContext*, const v1::LockRequest&,
+                               v1::LockResponse* response) {
+    response->set_lost(true);
+    return grpc::Status::OK;
   }
 
   static void MustNotRun(const KeyLock&) { ADD_FAILURE() << "the function ran without the lock"; }
@@ -352,8 +356,8 @@ TEST_F(KVTest, Poll_ReturnsFalseAtItsTimeLimitAndKeepsTheRows) {
   EXPECT_EQ(watch.rows().size(), 1u);
 }
 
-TEST_F(KVTest, Lock_SettlesAnUnknownOutcomeAndFencesAllItsWrites) {
-  node_.txn.Then(FailWith(grpc::StatusCode::UNAVAILABLE));
+TEST_F(KVTest, Lock_RepeatsItsNonceAndFencesAllItsWrites) {
+  node_.key_lock.Then(FailWith(grpc::StatusCode::UNAVAILABLE));
   std::string value;
   const auto error = kv_.Lock("k", {std::chrono::hours(1), "me"}, [&value](const KeyLock& lock) {
     value = lock.value();
@@ -365,11 +369,9 @@ TEST_F(KVTest, Lock_SettlesAnUnknownOutcomeAndFencesAllItsWrites) {
   });
   ASSERT_FALSE(error.has_value());
   EXPECT_EQ(HolderOf(value), "me");
-  const std::vector<v1::TxnRequest> sent = node_.txn.requests();
+  const std::vector<v1::LockRequest> sent = node_.key_lock.requests();
   ASSERT_EQ(sent.size(), 2u);
-  EXPECT_EQ(sent[0].puts(0).binary_value(), value);
-  EXPECT_EQ(sent[1].conditions(0).if_binary_value(), value);
-  EXPECT_EQ(TurnsSent(), "YIELD UNSPECIFIED ");
+  EXPECT_EQ(sent[0].nonce(), sent[1].nonce());
   const v1::TxnRequest release = node_.commit.requests().at(1).txn();
   EXPECT_EQ(release.conditions(0).if_binary_value(), value);
   EXPECT_EQ(release.deletes(0).binary_key(), "k");
@@ -381,47 +383,45 @@ TEST_F(KVTest, Release_FindsALossUnlessAProxyHasRepeatedIt) {
   EXPECT_TRUE(IsLockLost(kv_.Lock("k", {std::chrono::hours(1)}, [](const KeyLock&) {}).value()));
   const auto error = kv_.Lock("k", {std::chrono::hours(1)}, [this](const KeyLock&) {
     node_.commit.Then(Commits(/*duplicate=*/true));
-    node_.txn.Then(FailWith(conflict_));
+    node_.key_lock.Then(LoseLock);
   });
   EXPECT_FALSE(error.has_value());
 }
 
-TEST_F(KVTest, ReleaseWithoutAStamp_RepeatsADeleteThatHangs) {
+TEST_F(KVTest, ReleaseWithoutAStamp_RepeatsACallThatHangs) {
   const auto error = kv_.Lock("k", {std::chrono::seconds(6)}, [this](const KeyLock&) {
     const auto hang = [](grpc::ServerContext* call, auto...) { return HangUntilCancelled(call); };
     node_.init_producer.Always(hang);
-    node_.txn.Then(hang);
+    node_.key_lock.Then(hang);
   });
   EXPECT_FALSE(error.has_value());
-  const std::vector<v1::TxnRequest> sent = node_.txn.requests();
+  const std::vector<v1::LockRequest> sent = node_.key_lock.requests();
   ASSERT_EQ(sent.size(), 3u);
-  EXPECT_EQ(sent[2].deletes_size(), 1);
+  EXPECT_TRUE(sent[2].release());
+  EXPECT_EQ(sent[2].ticket(), "held");
 }
 
-TEST_F(KVTest, Waiter_RepeatsAwaitTurnUntilItIsCalledAndKeepsItsPlaceAfterALostRace) {
-  for (int i = 0; i < 2; ++i) node_.txn.Then(FailWith(conflict_));
-  node_.await_turn.Then([](auto...) { return grpc::Status::OK; });
-  node_.await_turn.Then(FailWith({google::rpc::UNAVAILABLE, "SHUTTING_DOWN"}));
-  v1::AwaitTurnResponse called;
-  called.set_called(true);
-  SetAnswer(node_.await_turn, called);
+TEST_F(KVTest, Waiter_RepeatsItsTicketAndCountsFailedCallsAsWaitingTime) {
+  node_.key_lock.Then(LetWait);
+  node_.key_lock.Then(FailWith({google::rpc::UNAVAILABLE, "SHUTTING_DOWN"}));
   ASSERT_FALSE(kv_.Lock("k", {std::chrono::hours(1)}, [](const KeyLock&) {}).has_value());
-  EXPECT_EQ(TurnsSent(), "YIELD TAKE TAKE ");
-  const std::vector<v1::AwaitTurnRequest> waits = node_.await_turn.requests();
-  ASSERT_EQ(waits.size(), 4u);
-  const auto waited = [&waits](size_t i) {
-    return std::pair(waits[i].waited().seconds(), waits[i].waited().nanos());
+  const std::vector<v1::LockRequest> sent = node_.key_lock.requests();
+  ASSERT_EQ(sent.size(), 3u);
+  const auto waited = [&sent](size_t i) {
+    return std::pair(sent[i].waited().seconds(), sent[i].waited().nanos());
   };
-  for (size_t i = 1; i < waits.size(); ++i) EXPECT_GT(waited(i), waited(i - 1));
-  EXPECT_EQ(waits[0].binary_key(), "k");
-  const std::vector<v1::TxnRequest> sent = node_.txn.requests();
-  EXPECT_NE(sent.at(0).puts(0).binary_value(), sent.at(1).puts(0).binary_value());
+  for (size_t i = 1; i < sent.size(); ++i) {
+    EXPECT_GT(waited(i), waited(i - 1));
+    EXPECT_EQ(sent[i].ticket(), "waiting");
+    EXPECT_FALSE(sent[i].has_wait());
+  }
   EXPECT_TRUE(node_.watch.requests().empty());
 }
 
-TEST_F(KVTest, QueuedWaiter_SeesTheHolderAndEndsItsCallWhenItIsCancelled) {
-  node_.txn.Always(FailWith(conflict_));
-  node_.await_turn.Always([](auto* call, auto...) { return HangUntilCancelled(call); });
+TEST_F(KVTest, CancelledWaiter_HasSeenTheHolderAndReleasesByItsNonce) {
+  node_.key_lock.Always([](auto* call, const v1::LockRequest& request, auto*) {
+    return request.release() ? grpc::Status::OK : HangUntilCancelled(call);
+  });
   ServeWatch({"reset", "k=" + std::string(32, 'f') + "-host-1", "synced"});
   std::string seen;
   LockOptions options;
@@ -429,44 +429,25 @@ TEST_F(KVTest, QueuedWaiter_SeesTheHolderAndEndsItsCallWhenItIsCancelled) {
   options.cancelled = [&seen] { return !seen.empty(); };
   EXPECT_EQ(kv_.Lock("k", options, MustNotRun).value().code, google::rpc::CANCELLED);
   EXPECT_EQ(seen, "host-1");
+  size_t count = 2;
+  while (node_.key_lock.Await(count) && !node_.key_lock.requests()[count - 1].release()) ++count;
+  const std::vector<v1::LockRequest> sent = node_.key_lock.requests();
+  EXPECT_EQ(sent.at(count - 1).nonce(), sent[0].nonce());
 }
 
-TEST_F(KVTest, WaiterNearItsLimit_TakesAFreeLockOutOfTurn) {
-  node_.txn.Always([this](auto*, const v1::TxnRequest& request, v1::TxnResponse* response) {
-    *response = written_;
-    return request.turn() == v1::TURN_YIELD ? ToStatus(conflict_) : grpc::Status::OK;
-  });
-  node_.await_turn.Always([](auto* call, auto...) { return HangUntilCancelled(call); });
-  LockOptions options{std::chrono::hours(1)};
-  options.wait_max = std::chrono::seconds(1);
-  EXPECT_FALSE(kv_.Lock("k", options, [](const KeyLock&) {}).has_value());
-  EXPECT_EQ(node_.txn.requests().back().turn(), v1::TURN_TAKE);
-}
-
-TEST_F(KVTest, WaiterThatGetsNoPlace_WatchesTheKeyAndSendsNoTurnForAWhile) {
-  node_.await_turn.Then(FailWith({google::rpc::RESOURCE_EXHAUSTED, "THROTTLED"}));
-  // The second client meets a proxy that does not pass the method.
-  for (int run = 0; run < 2; ++run) {
-    const QuorumClient client(OptionsOfNode(node_));
-    for (int i = 0; i < 2; ++i) node_.txn.Then(FailWith(conflict_));
-    ServeWatch({"reset", "k=" + std::string(32, 'f') + "-host-1", "synced", "k"});
-    for (int i = 0; i < 2; ++i) {
-      const auto error = KV(client, "live").Lock("k", {std::chrono::hours(1)}, [](const auto&) {});
-      ASSERT_FALSE(error.has_value());
-    }
-  }
-  const std::string each = "YIELD UNSPECIFIED UNSPECIFIED UNSPECIFIED ";
-  EXPECT_EQ(TurnsSent(), each + each);
-  EXPECT_EQ(node_.await_turn.requests().size(), 2u);
-  EXPECT_EQ(node_.watch.requests().size(), 2u);
-}
-
-TEST_F(KVTest, LockWithoutAWait_TriesOnce) {
-  node_.txn.Then(FailWith(conflict_));
+TEST_F(KVTest, LockWithoutAWait_IsAConflictAlsoAfterALostAnswer) {
+  node_.key_lock.Then(FailWith(grpc::StatusCode::UNAVAILABLE));
+  node_.key_lock.Then(FailWith(conflict_));
   LockOptions options;
   options.wait_max = Duration(0);
   EXPECT_TRUE(IsConflict(kv_.Lock("k", options, MustNotRun).value()));
-  EXPECT_EQ(TurnsSent(), "TAKE ");
+  EXPECT_TRUE(node_.key_lock.requests().back().has_wait());
+}
+
+TEST_F(KVTest, NodeWithoutLock_FailsWithAdvice) {
+  node_.key_lock.Always(nullptr);
+  EXPECT_THAT(kv_.Lock("k", {}, MustNotRun).value().message,
+              testing::HasSubstr("upgrade the nodes"));
 }
 
 TEST_F(KVTest, BadLockOption_IsNamed) {
@@ -477,7 +458,7 @@ TEST_F(KVTest, BadLockOption_IsNamed) {
 
 TEST_F(KVTest, RefusedRenewal_LosesTheLock) {
   const auto error = kv_.Lock("k", {std::chrono::seconds(6)}, [this](const KeyLock& lock) {
-    node_.txn.Then(FailWith(conflict_));
+    node_.key_lock.Then(LoseLock);
     EXPECT_TRUE(lock.AwaitLoss());
   });
   EXPECT_TRUE(IsLockLost(error.value()));
@@ -506,9 +487,9 @@ TEST_F(KVTest, LateResponseToARenewal_RevivesNoLock) {
   Waiter<bool> lost;
   SetAnswer(node_.get_key, v1::GetKeyResponse());
   const auto error = kv_.Lock("k", {std::chrono::seconds(3)}, [&](const KeyLock& lock) {
-    node_.txn.Then([&](auto*, const auto&, auto*) {
+    node_.key_lock.Then([&](auto* call, const auto& request, auto* response) {
       client_.core()->loop.Post([&lost] { lost.Take(); });
-      return grpc::Status::OK;
+      return GrantLock(call, request, response);
     });
     EXPECT_TRUE(lock.AwaitLoss());
     lost.Give(true);
@@ -518,21 +499,22 @@ TEST_F(KVTest, LateResponseToARenewal_RevivesNoLock) {
   EXPECT_TRUE(IsLockLost(error.value()));
 }
 
-TEST_F(KVTest, LockThatWasGrantedLate_IsRenewedBeforeItsFunction) {
-  node_.txn.Then([this](auto*, const auto&, v1::TxnResponse* response) {
-    client_.core()->loop.Post([] {
-      Mutex mutex;
-      CondVar never;
-      MutexLock held(&mutex);
-      while (never.WaitFor(&mutex, std::chrono::milliseconds(1100))) {
-      }
-    });
-    *response = written_;
-    return grpc::Status::OK;
+TEST_F(KVTest, LockThatWasGrantedLate_IsRenewedFirstAndTakenAgainAfterALoss) {
+  node_.key_lock.Then([](auto* call, const auto& request, v1::LockResponse* response) {
+    const grpc::Status status = GrantLock(call, request, response);
+    response->mutable_held()->mutable_valid_for()->set_seconds(1000);
+    return status;
   });
-  node_.txn.Always(FailWith(replaced_));
-  EXPECT_EQ(kv_.Lock("k", {std::chrono::seconds(3)}, MustNotRun).value().reason_name,
-            "TOPIC_REPLACED");
+  node_.key_lock.Then(LoseLock);
+  std::string value;
+  const auto note = [&value](const KeyLock& lock) { value = lock.value(); };
+  ASSERT_FALSE(kv_.Lock("k", {std::chrono::hours(1), "me"}, note).has_value());
+  const std::vector<v1::LockRequest> sent = node_.key_lock.requests();
+  ASSERT_EQ(sent.size(), 3u);
+  EXPECT_EQ(sent[1].ticket(), "held");
+  EXPECT_EQ(sent[2].ticket(), "");
+  EXPECT_NE(sent[2].nonce(), sent[0].nonce());
+  EXPECT_EQ(value, sent[2].nonce() + "-me");
 }
 
 }  // namespace

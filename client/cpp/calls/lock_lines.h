@@ -1,10 +1,9 @@
-// LockLines holds what a client's calls for locks share (lock_turn.h).
+// LockLines holds what a client's calls for locks share (lock_place.h).
 //
 // Thread: any.
 
 #pragma once
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <list>
@@ -15,17 +14,16 @@
 
 #include "absl/base/thread_annotations.h"
 #include "base/mutex.h"
-#include "base/time.h"
 
 namespace quorum::client {
 
-class LockTurn;
+class LockPlace;
 
 struct LockLine {
   Mutex mutex;
   CondVar moved;
   // Only the first waiter asks the cluster.
-  std::list<const LockTurn*> queue ABSL_GUARDED_BY(mutex);
+  std::list<const LockPlace*> queue ABSL_GUARDED_BY(mutex);
   // The value of the key that the first waiter has seen last.
   std::string holder ABSL_GUARDED_BY(mutex);
 };
@@ -47,9 +45,6 @@ class LockLines {
     MutexLock lock(&mutex_);
     if (--lines_.at(name).calls == 0) lines_.erase(name);
   }
-
-  // Until then the client acquires without `turn`, because AwaitTurn has failed.
-  std::atomic<MonoTime> unqueued_until{MonoTime::min()};
 
  private:
   struct Shared {

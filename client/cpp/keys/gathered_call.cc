@@ -17,7 +17,7 @@ bool MayShareBatch(const v1::TxnRequest& request) {
   const auto is_text = [](const v1::TxnRequest::Condition& condition) {
     return text::IsUtf8(condition.if_version());
   };
-  return request.turn() == v1::TURN_UNSPECIFIED && text::IsUtf8(request.topic()) &&
+  return text::IsUtf8(request.topic()) &&
          std::none_of(request.puts().begin(), request.puts().end(), has_ttl) &&
          std::all_of(request.conditions().begin(), request.conditions().end(), is_text);
 }

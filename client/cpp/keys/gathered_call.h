@@ -18,7 +18,7 @@
 namespace quorum::client {
 
 // Whether the request may share a batch. A node refuses a whole batch that it cannot parse, so text
-// that is not UTF-8 goes alone. So does a write with a TTL or a turn, which must not wait.
+// that is not UTF-8 goes alone. So does a write with a TTL, which must not wait.
 bool MayShareBatch(const v1::GetKeyRequest& request);
 bool MayShareBatch(const v1::TxnRequest& request);
 bool MayShareBatch(const v1::CommitRequest& request);

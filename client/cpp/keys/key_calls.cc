@@ -411,35 +411,4 @@ Result<v1::TxnResponse> KeyCalls::SendOnce(v1::TxnRequest request, const TimeLim
   return CallKeyMethod<v1::TxnResponse>(core_, kTxnMethod, std::move(settings), std::move(request));
 }
 
-void KeyCalls::StartOnce(v1::TxnRequest request, const CallOptions& options,
-                         std::function<void(Result<v1::TxnResponse>)> done) const {
-  auto steps =
-      StepsOfMethod<v1::TxnRequest, v1::TxnResponse>(kTxnMethod, &SetTimeout<v1::TxnRequest>);
-  steps.done = [done = std::move(done)](Result<v1::TxnResponse> result) {
-    if (result.ok() && result.value().entries().empty()) return done(EntriesAreMissing());
-    done(std::move(result));
-  };
-  CallSettings settings{CallKind::kChange, std::nullopt, options};
-  settings.repeats_only_refusals = true;
-  StartCall<v1::TxnRequest, v1::TxnResponse>(core_, std::move(settings),
-                                             Addressed(std::move(request)), std::move(steps));
-}
-
-void KeyCalls::StartRepeatable(v1::TxnRequest request, const CallOptions& options,
-                               Duration attempt_time, std::function<bool()> may_repeat,
-                               std::function<void(Result<v1::TxnResponse>, MonoTime)> done) const {
-  const auto sent_at = std::make_shared<MonoTime>();
-  auto steps = StepsOfMethod<v1::TxnRequest, v1::TxnResponse>(
-      kTxnMethod, [sent_at, clock = &core_->clock](v1::TxnRequest* attempt, Duration timeout) {
-        SetTimeout(attempt, timeout);
-        *sent_at = clock->Now();
-      });
-  steps.done = [sent_at, done = std::move(done)](Result<v1::TxnResponse> result) {
-    done(std::move(result), *sent_at);
-  };
-  StartCall<v1::TxnRequest, v1::TxnResponse>(
-      core_, {CallKind::kIdempotent, std::nullopt, options, attempt_time, std::move(may_repeat)},
-      Addressed(std::move(request)), std::move(steps));
-}
-
 }  // namespace quorum::client

@@ -1,7 +1,7 @@
 // KeyCalls: the unary calls on the keys of one topic, with the client's retries. KV and quorumctl
 // are built on it. It sets the topic and the partition of each request.
 //
-// Thread: any. Only StartRepeatable and Abandon may run on the event loop's.
+// Thread: any. Only Abandon may run on the event loop's.
 
 #pragma once
 
@@ -79,12 +79,6 @@ class KeyCalls {
                                                       const CallOptions& options,
                                                       Duration step_max);
 
-  // Starts a Txn that does no harm if it commits twice. `done` runs on the event loop's thread, and
-  // also gets the time at which the last attempt was sent. `may_repeat` is that of CallSettings.
-  void StartRepeatable(v1::TxnRequest request, const CallOptions& options, Duration attempt_time,
-                       std::function<bool()> may_repeat,
-                       std::function<void(Result<v1::TxnResponse>, MonoTime)> done) const;
-
   template <typename Request>
   Request Addressed(Request request) const {
     request.set_topic(topic_);
@@ -96,10 +90,6 @@ class KeyCalls {
   const std::shared_ptr<ClientCore>& core() const { return core_; }
   const std::string& topic() const { return topic_; }
   std::optional<uint32_t> partition() const { return partition_; }
-  // As Write with Stamper::kNode, but at any node, and without blocking. `done` runs on the event
-  // loop's thread.
-  void StartOnce(v1::TxnRequest request, const CallOptions& options,
-                 std::function<void(Result<v1::TxnResponse>)> done) const;
 
  private:
   struct KnownTopic {

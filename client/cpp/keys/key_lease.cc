@@ -19,24 +19,19 @@ bool ProvesLockLost(const Error& error) {
 }  // namespace
 
 v1::TxnRequest LockClaim::Fenced(KeyTxn txn) const {
-  txn.conditions.emplace_back(key, IfValue(value));
-  v1::TxnRequest request = EncodeTxn(std::move(txn));
-  if (topic_id.has_value()) request.set_topic_id(*topic_id);
-  return request;
-}
-
-v1::TxnRequest LockClaim::Put(bool renews) const {
-  KeyTxn txn;
-  txn.puts.push_back({key, value, ttl});
-  if (renews) return Fenced(std::move(txn));
-  txn.conditions.emplace_back(key, IfAbsent());
-  return EncodeTxn(std::move(txn));
+  txn.conditions.emplace_back(request.binary_key(), IfValue(held.value()));
+  v1::TxnRequest fenced = EncodeTxn(std::move(txn));
+  if (request.has_topic_id()) fenced.set_topic_id(request.topic_id());
+  return fenced;
 }
 
 Duration LockClaim::attempt_time() const { return std::min(ttl / 6, kLockAttemptMax); }
 
-KeyLease::KeyLease(std::shared_ptr<KeyCalls> calls, LockClaim claim, MonoTime sent_at)
-    : calls_(std::move(calls)), claim_(std::move(claim)), end_(sent_at + claim_.lease_time()) {}
+KeyLease::KeyLease(std::shared_ptr<KeyCalls> calls, LockClaim claim, MonoTime end)
+    : calls_(std::move(calls)),
+      claim_(std::move(claim)),
+      ticket_(claim_.request.ticket()),
+      end_(end) {}
 
 void KeyLease::Start() {
   calls_->core()->loop.Post([self = shared_from_this()] { self->ScheduleRenewal(Duration(0)); });
@@ -74,41 +69,48 @@ std::optional<Error> KeyLease::Release(bool stamps) {
   }
   EventLoop& loop = calls_->core()->loop;
   loop.Post([self = shared_from_this(), &loop] { loop.CancelTimer(self->timer_); });
-  const Result<v1::TxnResponse> result = Delete(stamps && !loss.has_value());
-  if (loss.has_value() || result.ok()) return loss;
+  std::optional<Error> error = Delete(stamps && !loss.has_value());
+  if (loss.has_value() || !error.has_value()) return loss;
   // An earlier attempt may have deleted the key, or it may have expired since the function ended.
-  const Error& error = result.error();
-  if (ProvesLockLost(error) && !error.earlier_unproven && Now() < end()) return error;
+  if (ProvesLockLost(*error) && !error->earlier_unproven && Now() < end()) return error;
   // The key expires.
   return std::nullopt;
 }
 
 // Only a stamp tells a key that was taken away from a Delete that a proxy has repeated.
-Result<v1::TxnResponse> KeyLease::Delete(bool stamps) {
+std::optional<Error> KeyLease::Delete(bool stamps) {
   KeyTxn txn;
-  txn.deletes.push_back(claim_.key);
-  const v1::TxnRequest request = claim_.Fenced(std::move(txn));
+  txn.deletes.push_back(claim_.request.binary_key());
   const Duration step = claim_.attempt_time();
   const MonoTime deadline = Now() + 2 * step;
   std::optional<Result<v1::TxnResponse>> stamped;
-  if (stamps) stamped = calls_->WriteStamped(request, {2 * step, {}}, step);
-  // A vain wait for a stamp takes no time from the Delete.
+  if (stamps) stamped = calls_->WriteStamped(claim_.Fenced(std::move(txn)), {2 * step, {}}, step);
+  // A vain wait for a stamp takes no time from the release.
   Duration rest = 2 * step;
   bool in_doubt = false;
   if (stamped.has_value()) {
+    if (stamped->ok()) return std::nullopt;
     rest = deadline - Now();
-    if (stamped->ok() || ProvesLockLost(stamped->error()) || rest <= Duration(0)) return *stamped;
+    if (ProvesLockLost(stamped->error()) || rest <= Duration(0)) return stamped->error();
     in_doubt = !IsRefused(stamped->error());
   }
-  Waiter<Result<v1::TxnResponse>> waiter;
-  calls_->StartRepeatable(
-      request, {rest, {}}, step, nullptr,
-      [&waiter](Result<v1::TxnResponse> answer, MonoTime) { waiter.Give(std::move(answer)); });
-  Result<v1::TxnResponse> result = waiter.Take();
-  if (result.ok() || !in_doubt) return result;
-  Error error = result.error();
-  error.earlier_unproven = true;
+  v1::LockRequest request = NextRequest();
+  request.set_release(true);
+  Waiter<LockAnswer> waiter;
+  StartLockCall(*calls_, std::move(request), {{rest, {}}, step},
+                [&waiter](LockAnswer answer) { waiter.Give(std::move(answer)); });
+  const LockAnswer answer = waiter.Take();
+  if (answer.result.ok()) return std::nullopt;
+  Error error = answer.result.error();
+  if (in_doubt) error.earlier_unproven = true;
   return error;
+}
+
+v1::LockRequest KeyLease::NextRequest() {
+  v1::LockRequest request = claim_.request;
+  MutexLock lock(&mutex_);
+  request.set_ticket(ticket_);
+  return request;
 }
 
 MonoTime KeyLease::Now() const { return calls_->core()->clock.Now(); }
@@ -128,7 +130,7 @@ bool KeyLease::IsRenewing() {
 
 void KeyLease::ScheduleRenewal(Duration delay_min) {
   if (!IsRenewing()) return;
-  const MonoTime due = end() - claim_.lease_time() + claim_.ttl / 3;
+  const MonoTime due = end() - claim_.renewal_margin();
   timer_ = calls_->core()->loop.RunAfter(std::max(delay_min, due - Now()),
                                          [self = shared_from_this()] { self->Renew(); });
 }
@@ -141,23 +143,25 @@ void KeyLease::Renew() {
     MutexLock lock(&mutex_);
     failure_ = notice.error.ToString();
   };
-  calls_->StartRepeatable(
-      claim_.Put(/*renews=*/true), {end() - Now(), note_failure}, claim_.attempt_time(),
-      [this] { return IsRenewing(); },
-      [self](const Result<v1::TxnResponse>& result, MonoTime sent_at) {
-        self->OnRenewed(result, sent_at);
-      });
+  StartLockCall(
+      *calls_, NextRequest(),
+      {{end() - Now(), note_failure}, claim_.attempt_time(), [this] { return IsRenewing(); }},
+      [self](const LockAnswer& answer) { self->OnRenewed(answer); });
 }
 
-void KeyLease::OnRenewed(const Result<v1::TxnResponse>& result, MonoTime sent_at) {
+void KeyLease::OnRenewed(const LockAnswer& answer) {
+  const Result<v1::LockResponse>& result = answer.result;
   {
     MutexLock lock(&mutex_);
     if (released_ || IsLost()) return;
     failure_ = result.ok() ? "" : result.error().ToString();
-    if (result.ok()) end_ = sent_at + claim_.lease_time();
+    if (result.ok() && result.value().has_held()) {
+      ticket_ = result.value().ticket();
+      end_ = answer.lease_end;
+    }
   }
   if (!result.ok()) NoteFailure(result.error());
-  ScheduleRenewal(result.ok() ? Duration(0) : claim_.attempt_time() / 10);
+  ScheduleRenewal(claim_.attempt_time() / 10);
 }
 
 }  // namespace quorum::client

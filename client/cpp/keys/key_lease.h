@@ -1,14 +1,13 @@
 // KeyLease keeps the key of an acquired lock alive, by the holder's rules of docs/guarantees.md.
 //
-// The lease ends 0.9 TTL after the last acknowledged write was sent. Each method compares that time
-// with the clock, so no slow call can delay the loss, and no late response can undo it.
+// The lease counts from the sending of the last call that was answered. Each method compares its
+// end with the clock, so no slow call can delay the loss, and no late response can undo it.
 //
 // Lifecycle: its renewals hold it. Thread: any; the renewals run on the event loop's.
 
 #pragma once
 
 #include <chrono>
-#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -17,36 +16,34 @@
 #include "base/mutex.h"
 #include "client/cpp/calls/event_loop.h"
 #include "client/cpp/keys/key_calls.h"
+#include "client/cpp/keys/lock_call.h"
 #include "client/error.h"
 #include "client/kv.h"
 
 namespace quorum::client {
 
-// An attempt delays a cancellation, so it is short with any TTL.
+// The longest time for one node. A waiter needs more than 4 s, because a node waits for half of it.
 inline constexpr Duration kLockAttemptMax = std::chrono::seconds(5);
 
 // One attempt to hold a lock.
 struct LockClaim {
-  std::string key;
-  std::string value;
+  // The next call, with the ticket of the last answer.
+  v1::LockRequest request;
   Duration ttl = Duration(0);
-  // Of the first acknowledged write.
-  std::optional<KeyEntry> granted = {};
-  std::optional<uint64_t> topic_id = {};
+  // Of the last answer with `held`.
+  v1::LockResponse::Held held = {};
 
-  // The Txn, on the condition that the key still has this value.
+  // The Txn, on the condition that the key still has this holder's value.
   v1::TxnRequest Fenced(KeyTxn txn) const;
-  // The write that renews the key, or else creates it.
-  v1::TxnRequest Put(bool renews) const;
-  Duration lease_time() const { return ttl / 10 * 9; }
+  // A renewal is due so long before the end of the lease, which lasts for 0.9 of the TTL.
+  Duration renewal_margin() const { return ttl / 10 * 9 - ttl / 3; }
   // Short enough that a lease outlasts attempts at several nodes.
   Duration attempt_time() const;
 };
 
 class KeyLease : public std::enable_shared_from_this<KeyLease> {
  public:
-  // `sent_at` belongs to the last acknowledged write.
-  KeyLease(std::shared_ptr<KeyCalls> calls, LockClaim claim, MonoTime sent_at);
+  KeyLease(std::shared_ptr<KeyCalls> calls, LockClaim claim, MonoTime end);
 
   void Start();
   bool AwaitLoss(Duration time_max);
@@ -59,13 +56,14 @@ class KeyLease : public std::enable_shared_from_this<KeyLease> {
   const LockClaim& claim() const { return claim_; }
 
  private:
-  Result<v1::TxnResponse> Delete(bool stamps);
+  std::optional<Error> Delete(bool stamps);
+  v1::LockRequest NextRequest();
   MonoTime Now() const;
   bool IsLost() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool IsRenewing();
   void ScheduleRenewal(Duration delay_min);
   void Renew();
-  void OnRenewed(const Result<v1::TxnResponse>& result, MonoTime sent_at);
+  void OnRenewed(const LockAnswer& answer);
 
   const std::shared_ptr<KeyCalls> calls_;
   const LockClaim claim_;
@@ -74,6 +72,7 @@ class KeyLease : public std::enable_shared_from_this<KeyLease> {
 
   Mutex mutex_;
   CondVar ended_;
+  std::string ticket_ ABSL_GUARDED_BY(mutex_);
   MonoTime end_ ABSL_GUARDED_BY(mutex_);
   // The last failure since the last renewal.
   std::string failure_ ABSL_GUARDED_BY(mutex_);

@@ -1,13 +1,9 @@
-// KV::Lock: acquires the key, which a KeyLease then keeps.
-//
-// These writes have no stamp of the client, because each waiter would take a producer id. The key's
-// value is unique instead, so a renewal with `if_value` settles an unknown outcome.
+// KV::Lock: repeats KeyService.Lock until it holds the key, which a KeyLease then keeps.
 
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
-#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <future>
@@ -15,17 +11,19 @@
 #include <optional>
 #include <random>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "base/mutex.h"
 #include "client/cpp/calls/client_core.h"
 #include "client/cpp/calls/deadline.h"
+#include "client/cpp/calls/duration_message.h"
 #include "client/cpp/keys/key_lease.h"
 #include "client/cpp/keys/key_messages.h"
-#include "client/cpp/keys/lock_turn.h"
+#include "client/cpp/keys/lock_call.h"
+#include "client/cpp/keys/lock_place.h"
 #include "client/kv.h"
 
 namespace quorum::client {
@@ -35,6 +33,10 @@ namespace {
 // background.
 constexpr Duration kCleanupWait = std::chrono::milliseconds(500);
 constexpr Duration kCleanupTimeMax = std::chrono::seconds(30);
+// With less time left, a call leaves its client's line, and the node lets it take a free lock.
+constexpr Duration kLockHurry = std::chrono::milliseconds(500);
+// The first call is short, because only its answer shows that the lock is taken.
+constexpr Duration kFirstLockCallTime = std::chrono::seconds(1);
 constexpr size_t kLockNonceDigits = 32;
 constexpr size_t kHolderBytesMax = 255;
 
@@ -62,136 +64,143 @@ const char* FindLockOptionFault(const LockOptions& options) {
   return nullptr;
 }
 
-// Deletes the key of an abandoned claim when the last owner lets go. The attempt under way is an
-// owner, because a Delete that overtook it would find no key.
-struct ClaimCleanup {
-  ClaimCleanup(std::shared_ptr<KeyCalls> all_calls, LockClaim attempted)
-      : calls(std::move(all_calls)), claim(std::move(attempted)) {}
-  ~ClaimCleanup() {
-    if (!abandoned) return;
-    KeyTxn txn;
-    txn.deletes.push_back(claim.key);
-    calls->StartRepeatable(
-        claim.Fenced(std::move(txn)), {std::min(claim.ttl, kCleanupTimeMax), {}},
-        claim.attempt_time(), nullptr,
-        [ended = deleted](const Result<v1::TxnResponse>&, MonoTime) { ended->set_value(); });
-  }
-
-  const std::shared_ptr<KeyCalls> calls;
-  const LockClaim claim;
-  std::atomic<bool> abandoned = false;
-  const std::shared_ptr<std::promise<void>> deleted = std::make_shared<std::promise<void>>();
-};
-
 class LockAcquisition {
  public:
-  LockAcquisition(LockTurn* turn, const std::shared_ptr<KeyCalls>& calls, const std::string& key,
+  LockAcquisition(const KV& kv, const std::shared_ptr<KeyCalls>& calls, const std::string& key,
                   const LockOptions& options)
-      : turn_(*turn), calls_(calls), key_(key), options_(options) {}
+      : calls_(calls), key_(key), options_(options), place_(kv, *calls, key, options) {}
 
   // `timeout` limits an outage, until the lock was seen taken.
   Result<std::shared_ptr<KeyLease>> Run(Duration timeout) {
-    const bool has_waited = turn_.StandBack();
+    const bool has_line = place_.HasLine();
+    if (has_line) place_.ReachFront(give_up_at_ - kLockHurry);
     MonoTime retry_until = DeadlineAfter(Now(), timeout);
-    if (has_waited) retry_until = std::max(retry_until, turn_.give_up_at());
-    LockClaim claim = NewClaim();
-    // The key may have the claim's value.
-    bool in_doubt = false;
-    int failures = 0;
-    while (!turn_.IsCancelled()) {
-      const MonoTime sent_at = Now();
-      // The time grows, so that a slow cluster can finish.
-      const CallOptions call{std::min(claim.attempt_time() * (1 + failures), kLockAttemptMax), {}};
-      const std::optional<Result<v1::TxnResponse>> answer = Attempt(claim, in_doubt, call);
-      if (!answer.has_value()) {
-        in_doubt = true;
-        break;
-      }
-      const Result<v1::TxnResponse>& result = *answer;
-      if (result.ok()) {
-        if (!claim.granted.has_value()) claim.granted = DecodeKeyEntry(result.value().entries(0));
-        claim.topic_id = result.value().topic_id();
-        // After a slow write or a pause, the function would begin with little of its lease.
-        if (Now() - sent_at < (in_doubt ? claim.lease_time() : claim.ttl / 3)) {
-          return std::make_shared<KeyLease>(calls_, claim, sent_at);
+    if (has_line) retry_until = std::max(retry_until, give_up_at_);
+    while (!place_.IsCancelled()) {
+      const LockAnswer answer = Ask();
+      if (answer.result.ok()) {
+        if (Accept(answer) && !place_.IsCancelled()) {
+          return std::make_shared<KeyLease>(calls_, claim_, answer.lease_end);
         }
-        in_doubt = true;
+        if (!is_held_) retry_until = std::max(retry_until, give_up_at_);
         continue;
       }
-      const Error& error = result.error();
+      Error error = answer.result.error();
+      if (IsLockLost(error)) {
+        claim_ = NewClaim();
+        is_held_ = may_hold_ = false;
+        continue;
+      }
+      // The node would have found the key of an earlier attempt by its nonce.
       if (error.reason == v1::ERROR_REASON_CONDITION_FAILED) {
-        // A proxy has repeated the attempt.
-        if (!in_doubt && error.found_value == claim.value) {
-          in_doubt = true;
-          continue;
-        }
-        claim = NewClaim();
-        if (std::exchange(in_doubt, false)) continue;
-        if (!turn_.AwaitChance(error) && !turn_.IsCancelled()) return error;
-        retry_until = turn_.give_up_at();
-        failures = 0;
-        continue;
-      }
-      in_doubt = in_doubt || !ProvesRefusal(error);
-      const bool may_pass = error.reason == v1::ERROR_REASON_COMMIT_UNKNOWN ||
-                            RetryPolicy::MayRepeat(CallKind::kIdempotent, error);
-      if (!may_pass || error.code == google::rpc::INVALID_ARGUMENT || Now() >= retry_until) {
-        if (in_doubt) Abandon();
+        error.earlier_unproven = false;
         return error;
       }
-      ++failures;
-      turn_.PauseUntil(Now() + kCancelLook);
+      may_hold_ = may_hold_ || !IsRefused(error);
+      if (place_.IsCancelled()) break;
+      if (!RetryPolicy::MayRepeat(CallKind::kIdempotent, error) ||
+          error.code == google::rpc::INVALID_ARGUMENT || Now() >= retry_until) {
+        Abandon();
+        return error;
+      }
+      ++failures_;
+      std::this_thread::sleep_for(kCancelLook);
     }
-    if (in_doubt) Abandon();
+    Abandon();
     return NotSentError(google::rpc::CANCELLED, "the wait for the lock was cancelled");
   }
 
  private:
   MonoTime Now() const { return calls_->core()->clock.Now(); }
 
-  LockClaim NewClaim() {
-    std::string value;
-    while (value.size() < kLockNonceDigits) {
-      absl::StrAppend(&value, absl::Hex(entropy_(), absl::kZeroPad8));
+  LockClaim NewClaim() const {
+    LockClaim claim{{}, options_.ttl};
+    v1::LockRequest& request = claim.request;
+    std::random_device entropy;
+    while (request.nonce().size() < kLockNonceDigits) {
+      absl::StrAppend(request.mutable_nonce(), absl::Hex(entropy(), absl::kZeroPad8));
     }
-    absl::StrAppend(&value, "-", options_.holder.empty() ? OwnHolder() : options_.holder);
-    return {key_, value, options_.ttl};
+    request.set_binary_key(key_);
+    request.set_holder(options_.holder.empty() ? OwnHolder() : options_.holder);
+    *request.mutable_ttl() = EncodeDuration(options_.ttl);
+    return claim;
   }
 
-  // Returns nothing if the call is cancelled first.
-  std::optional<Result<v1::TxnResponse>> Attempt(const LockClaim& claim, bool renews,
-                                                 const CallOptions& call) {
-    cleanup_ = std::make_shared<ClaimCleanup>(calls_, claim);
-    v1::TxnRequest request = claim.Put(renews);
-    if (!renews) request.set_turn(turn_.BeginAttempt());
-    if (!options_.cancelled)
-      return calls_->Write(std::move(request), KeyCalls::Stamper::kNode, call);
-    const auto given = std::make_shared<std::promise<Result<v1::TxnResponse>>>();
-    auto answer = given->get_future();
-    calls_->StartOnce(std::move(request), call,
-                      [given, cleanup = cleanup_](Result<v1::TxnResponse> result) mutable {
-                        cleanup.reset();
-                        given->set_value(std::move(result));
-                      });
+  // It grows with each failure, so that a slow cluster can finish.
+  Duration CallTime() const {
+    Duration time = kLockAttemptMax;
+    if (is_held_) {
+      time = claim_.attempt_time();
+    } else if (claim_.request.ticket().empty()) {
+      time = Now() < give_up_at_ ? kFirstLockCallTime : claim_.attempt_time();
+    }
+    return std::min(time * (1 + std::min(failures_, 30)), kLockAttemptMax);
+  }
+
+  LockAnswer Ask() {
+    v1::LockRequest request = claim_.request;
+    LockCallOptions call{{CallTime(), {}}, kLockAttemptMax};
+    if (!is_held_) call.waits_since = began_;
+    if (!is_held_ && options_.wait_max.has_value()) {
+      *request.mutable_wait() = EncodeDuration(*options_.wait_max);
+    }
+    const auto given = std::make_shared<std::promise<LockAnswer>>();
+    std::future<LockAnswer> answer = given->get_future();
+    const std::shared_ptr<CallFlow> flow =
+        StartLockCall(*calls_, std::move(request), std::move(call),
+                      [given](LockAnswer result) { given->set_value(std::move(result)); });
     while (answer.wait_for(kCancelLook) != std::future_status::ready) {
-      if (turn_.IsCancelled()) return std::nullopt;
+      if (place_.IsCancelled()) {
+        calls_->core()->loop.Post([flow] { flow->Cancel(); });
+        break;
+      }
+      if (!is_held_ && Now() < give_up_at_) place_.LookAtHolder();
     }
     return answer.get();
   }
 
-  void Abandon() {
-    const std::future<void> deleted = cleanup_->deleted->get_future();
-    std::exchange(cleanup_, nullptr)->abandoned = true;
-    deleted.wait_for(kCleanupWait);
+  // Returns true if the function may begin.
+  bool Accept(const LockAnswer& answer) {
+    const v1::LockResponse& response = answer.result.value();
+    claim_.request.set_ticket(response.ticket());
+    const bool has_renewed = std::exchange(is_held_, response.has_held());
+    may_hold_ = is_held_;
+    if (!is_held_) {
+      failures_ = 0;
+      place_.ReachFront(give_up_at_ - kLockHurry);
+      return false;
+    }
+    claim_.held = response.held();
+    if (response.has_topic_id()) claim_.request.set_topic_id(response.topic_id());
+    // After a slow write or a pause, the function would begin with little of its lease.
+    return answer.lease_end - Now() > (has_renewed ? Duration(0) : claim_.renewal_margin());
   }
 
-  LockTurn& turn_;
+  void Abandon() const {
+    if (!may_hold_) return;
+    v1::LockRequest request = claim_.request;
+    request.set_release(true);
+    const auto ended = std::make_shared<std::promise<void>>();
+    const std::future<void> released = ended->get_future();
+    StartLockCall(*calls_, std::move(request),
+                  {{std::min(claim_.ttl, kCleanupTimeMax), {}}, claim_.attempt_time()},
+                  [ended](const LockAnswer&) { ended->set_value(); });
+    released.wait_for(kCleanupWait);
+  }
+
   const std::shared_ptr<KeyCalls>& calls_;
   const std::string& key_;
   const LockOptions& options_;
-  std::random_device entropy_;
-  // Of the last attempt.
-  std::shared_ptr<ClaimCleanup> cleanup_;
+  LockPlace place_;
+  const MonoTime began_ = Now();
+  const MonoTime give_up_at_ =
+      DeadlineAfter(began_, std::max(options_.wait_max.value_or(kTimeMax), Duration(0)));
+  LockClaim claim_ = NewClaim();
+  // The last answer had `held`, so the next call is a renewal.
+  bool is_held_ = false;
+  // The key may have a value of this claim.
+  bool may_hold_ = false;
+  int failures_ = 0;
 };
 
 }  // namespace
@@ -215,8 +224,7 @@ std::optional<Error> KeyLock::Acquire(const KV& kv, const std::string& key,
   if (const char* fault = FindLockOptionFault(options)) {
     return NotSentError(google::rpc::INVALID_ARGUMENT, fault);
   }
-  LockTurn turn(kv, *calls_, key, options, Prng(std::random_device()()));
-  const auto lease = LockAcquisition(&turn, calls_, key, options).Run(options_.call.timeout);
+  const auto lease = LockAcquisition(kv, calls_, key, options).Run(options_.call.timeout);
   if (!lease.ok()) return lease.error();
   lease_ = lease.value();
   lease_->Start();
@@ -233,9 +241,9 @@ std::optional<Error> KeyLock::Release() {
 bool KeyLock::Held() const { return !lease_->AwaitLoss(Duration(0)); }
 bool KeyLock::AwaitLoss(Duration time_max) const { return lease_->AwaitLoss(time_max); }
 MonoTime KeyLock::lease_end() const { return lease_->end(); }
-Epoch KeyLock::leader_epoch() const { return lease_->claim().granted->leader_epoch; }
-Offset KeyLock::token() const { return lease_->claim().granted->offset; }
-const std::string& KeyLock::value() const { return lease_->claim().value; }
+Epoch KeyLock::leader_epoch() const { return Epoch(lease_->claim().held.leader_epoch()); }
+Offset KeyLock::token() const { return Offset(lease_->claim().held.offset()); }
+const std::string& KeyLock::value() const { return lease_->claim().held.value(); }
 
 Result<std::vector<KeyEntry>> KeyLock::Txn(KeyTxn txn) const {
   const auto stamper = options_.short_lived ? KeyCalls::Stamper::kNode : KeyCalls::Stamper::kClient;

@@ -73,7 +73,7 @@ TEST_F(KeyVerbsTest, ATooLongTtlIsToldTheRangeOfATtl) {
 }
 
 TEST_F(KeyVerbsTest, Lock_NamesTheHolderOnlyAtATerminal) {
-  Fail(node_.txn, AsRefused({google::rpc::ABORTED, "CONDITION_FAILED"}));
+  Fail(node_.key_lock, AsRefused({google::rpc::ABORTED, "CONDITION_FAILED"}));
   v1::GetKeyResponse held;
   held.mutable_entry()->set_value(std::string(32, '0') + "-web1-77");
   SetAnswer(node_.get_key, held);
@@ -84,11 +84,11 @@ TEST_F(KeyVerbsTest, Lock_NamesTheHolderOnlyAtATerminal) {
   EXPECT_EQ(lock("--give-up-after=0").err, "");
   err_is_terminal_ = true;
   EXPECT_THAT(lock("--give-up-after=0").err, testing::HasSubstr("held by web1-77\n"));
-  // The node lacks AwaitTurn, so the second acquire has no `turn`, and a watch follows it.
+  // A watch shows the holder while the node lets the calls wait.
   for (int i = 0; i < 2; ++i) {
-    node_.txn.Then(FailWith(AsRefused({google::rpc::ABORTED, "CONDITION_FAILED"})));
+    node_.key_lock.Then([](auto* call, auto...) { return HangUntilCancelled(call); });
   }
-  Fail(node_.txn, AsRefused({google::rpc::NOT_FOUND, "UNKNOWN_TOPIC_OR_PARTITION"}));
+  Fail(node_.key_lock, AsRefused({google::rpc::NOT_FOUND, "UNKNOWN_TOPIC_OR_PARTITION"}));
   EXPECT_THAT(lock("--ttl=1h").err,
               testing::HasSubstr("waiting for the lock, which is held by new"));
 }
