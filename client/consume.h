@@ -29,8 +29,8 @@
 // A frozen member may finish its batch beside its successor. So the handler's effects need the
 // fencing token, or must be idempotent.
 //
-// Memory: a partition that is behind holds its batch, up to 3 MiB of further records, and up to
-// four messages beyond that. A message has about 1 MiB, and at most 4 MiB.
+// Memory: a partition holds one batch of about 1 MiB, and at most 4 MiB. With store_interval, up to
+// 2 MiB of further batches wait behind it.
 //
 // Thread: any, but not a callback of the client. The handler runs on one thread for each partition.
 // Ownership: the client must live until the call returns.
@@ -56,22 +56,22 @@
 
 namespace quorum::client {
 
-class OwnedShard;
+class ConsumeLanes;
 class QuorumClient;
 
 // Batch: the next records of one partition. Valid until the handler returns.
 class Batch {
  public:
   // Only Consume makes batches.
-  Batch(OwnedShard& shard, PartitionName input, std::vector<TailRecord> records)
-      : shard_(shard), input_(std::move(input)), records_(std::move(records)) {}
+  Batch(ConsumeLanes& lanes, Grant grant, std::vector<TailRecord> records)
+      : lanes_(lanes), grant_(std::move(grant)), records_(std::move(records)) {}
 
   // The index of the input's partition.
   uint32_t partition() const { return grant().partition.index; }
   // At least one.
   const std::vector<TailRecord>& records() const { return records_; }
   // The grant of the group's partition. Its `leader_epoch` and `token` are the fencing token.
-  const Grant& grant() const;
+  const Grant& grant() const { return grant_; }
 
   // After kRevoked, a success still stores the position. After kLost, the handler should return at
   // once: its result is ignored, and another member may have the same records.
@@ -86,8 +86,8 @@ class Batch {
   void RestartClock() const;
 
  private:
-  OwnedShard& shard_;
-  const PartitionName input_;
+  ConsumeLanes& lanes_;
+  const Grant grant_;
   const std::vector<TailRecord> records_;
 };
 

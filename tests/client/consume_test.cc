@@ -5,17 +5,21 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <chrono>
-#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "client/cpp/consume/batch_limit.h"
-#include "client/cpp/consume/batch_queue.h"
+#include "absl/strings/str_cat.h"
+#include "base/time.h"
+#include "client/cpp/calls/waiter.h"
+#include "client/cpp/consume/consume_lanes.h"
 #include "client/cpp/consume/consumer_group.h"
 #include "client/quorum_client.h"
+#include "tests/client/fake_node.h"
 
 namespace quorum::client {
 namespace {
@@ -47,104 +51,6 @@ TEST(GroupPositionTest, OtherValues_AreRefused) {
   }
 }
 
-TailRecords RecordsAt(const std::vector<int64_t>& offsets, size_t value_bytes = 1) {
-  TailRecords event;
-  for (const int64_t offset : offsets) {
-    TailRecord& taken = event.records.emplace_back();
-    taken.offset = Offset(offset);
-    taken.leader_epoch = Epoch(2);
-    taken.record.set_value(std::string(value_bytes, 'v'));
-  }
-  event.next_offset = Offset(offsets.back() + 1);
-  event.topic_id = 7;
-  return event;
-}
-
-TailProgress ProgressAt(int64_t offset, bool caught_up) {
-  TailProgress event;
-  event.next_offset = Offset(offset);
-  event.caught_up = caught_up;
-  event.topic_id = 7;
-  return event;
-}
-
-std::vector<int64_t> TakeOffsets(BatchQueue& queue, size_t records_max) {
-  std::vector<int64_t> offsets;
-  for (const TailRecord& taken : queue.Take(records_max)) offsets.push_back(taken.offset.value());
-  return offsets;
-}
-
-TEST(BatchQueueTest, Batches_SpanMessagesAndObeyBothLimits) {
-  BatchQueue queue(std::nullopt, std::nullopt);
-  queue.Accept(RecordsAt({3, 4}));
-  EXPECT_FALSE(queue.HasFullBatch(3));
-  queue.Accept(RecordsAt({6, 7, 8}, 600'000));
-  EXPECT_THAT(TakeOffsets(queue, 1), ElementsAre(3));
-  EXPECT_TRUE(queue.HasFullBatch(1000));
-  EXPECT_THAT(TakeOffsets(queue, 1000), ElementsAre(4, 6, 7));
-  EXPECT_FALSE(queue.HasFullBatch(1000));
-  EXPECT_THAT(TakeOffsets(queue, 1000), ElementsAre(8));
-}
-
-TEST(BatchQueueTest, FirstPosition_IsThatOfTheFirstRecordOrOfTheEnd) {
-  BatchQueue busy(std::nullopt, std::nullopt);
-  busy.Accept(ProgressAt(0, /*caught_up=*/false));
-  busy.Accept(TailReset{false, Offset(40)});
-  EXPECT_FALSE(busy.start().has_value());
-  busy.Accept(RecordsAt({41, 42}));
-  EXPECT_EQ(busy.start()->ToJson(), R"({"topicId":"7","offset":"41","lastEpoch":"2"})");
-  EXPECT_FALSE(busy.failure().has_value());
-
-  BatchQueue idle(std::nullopt, std::nullopt);
-  idle.Accept(ProgressAt(3, /*caught_up=*/true));
-  idle.Accept(ProgressAt(4, /*caught_up=*/true));
-  EXPECT_EQ(idle.start()->offset, Offset(3));
-}
-
-TEST(BatchQueueTest, Reset_KeepsEarlierRecordsAndDropsLaterOnes) {
-  BatchQueue queue(GroupPosition{7, Offset(3), std::nullopt}, std::nullopt);
-  queue.Accept(RecordsAt({3}));
-  queue.Accept(TailReset{false, Offset(40)});
-  queue.Accept(RecordsAt({40}));
-  EXPECT_THAT(TakeOffsets(queue, 10), ElementsAre(3));
-  EXPECT_EQ(WhyGone(*queue.failure()), "the records below offset 40 were removed");
-}
-
-TEST(BatchQueueTest, SnapshotWithRecords_IsAPositionThatIsGone) {
-  BatchQueue queue(std::nullopt, std::nullopt);
-  queue.Accept(TailReset{true, Offset(40), v1::SNAPSHOT_KIND_COMPACTED});
-  TailRecords event = RecordsAt({3});
-  event.in_snapshot = true;
-  event.next_offset = Offset(0);
-  queue.Accept(event);
-  EXPECT_TRUE(queue.empty());
-  EXPECT_FALSE(queue.start().has_value());
-  EXPECT_EQ(WhyGone(queue.failure().value()),
-            "the group has no position, and a snapshot has replaced the records below offset 40");
-}
-
-TEST(BatchQueueTest, EmptySnapshot_IsPassed) {
-  BatchQueue queue(std::nullopt, std::nullopt);
-  queue.Accept(TailReset{true, Offset(40), v1::SNAPSHOT_KIND_RESTORED});
-  queue.Accept(TailSnapshotEnd(Offset(40)));
-  queue.Accept(RecordsAt({40}));
-  EXPECT_THAT(TakeOffsets(queue, 10), ElementsAre(40));
-  EXPECT_FALSE(queue.failure().has_value());
-}
-
-TEST(BatchQueueTest, End_IsReachedByRecordsOrByProgress) {
-  BatchQueue cut(std::nullopt, Offset(5));
-  cut.Accept(RecordsAt({3, 4, 5}));
-  EXPECT_TRUE(cut.has_reached_end());
-  EXPECT_THAT(TakeOffsets(cut, 10), ElementsAre(3, 4));
-
-  BatchQueue elected(std::nullopt, Offset(5));
-  elected.Accept(RecordsAt({3}));
-  EXPECT_FALSE(elected.has_reached_end());
-  elected.Accept(ProgressAt(5, /*caught_up=*/true));
-  EXPECT_TRUE(elected.has_reached_end());
-}
-
 TEST(ConsumeTest, BadOptions_AreNamedBeforeAnyCall) {
   const QuorumClient client(ClientOptions{});
   const auto refusal = [&client](const ConsumeOptions& options) {
@@ -157,25 +63,6 @@ TEST(ConsumeTest, BadOptions_AreNamedBeforeAnyCall) {
   negative.store_interval = Duration(-1);
   EXPECT_THAT(refusal(negative), HasSubstr("store_interval"));
   EXPECT_THAT(refusal({}), HasSubstr("bootstrap"));
-}
-
-TEST(BatchQueueTest, SnapshotOfKeys_IsSkippedOnlyWithoutAPosition) {
-  const TailReset reset{true, Offset(40), v1::SNAPSHOT_KIND_COMPACTED};
-  TailRecords state = RecordsAt({3});
-  state.in_snapshot = true;
-  BatchQueue fresh(std::nullopt, std::nullopt, /*skips_snapshot=*/true);
-  fresh.Accept(ProgressAt(0, /*caught_up=*/false));
-  fresh.Accept(reset);
-  fresh.Accept(state);
-  EXPECT_EQ(fresh.TakeSnapshotEnd().value().ToJson(), R"({"topicId":"7","offset":"40"})");
-  fresh.Accept(RecordsAt({41}));
-  EXPECT_THAT(TakeOffsets(fresh, 10), ElementsAre(41));
-  EXPECT_FALSE(fresh.failure().has_value());
-
-  BatchQueue late(GroupPosition{7, Offset(3), std::nullopt}, std::nullopt, /*skips_snapshot=*/true);
-  late.Accept(reset);
-  EXPECT_FALSE(late.TakeSnapshotEnd().has_value());
-  EXPECT_EQ(WhyGone(late.failure().value()), "the records below offset 40 were removed");
 }
 
 TEST(ConsumerGroupTest, CompactedInput_NeedsAHistory) {
@@ -213,29 +100,149 @@ TEST(ConsumerGroupTest, Position_IsJudgedByTheLeadersIdEndAndEpoch) {
   EXPECT_TRUE(is_gone({7, Offset(1), Epoch(5)}));
 }
 
-// The sizes of twelve batches behind a backlog, with a target of 1 s.
-std::vector<size_t> BatchSizesAt(int64_t fixed_ms, int64_t record_ms) {
-  BatchLimit limit(1000, std::chrono::seconds(1));
-  std::vector<size_t> sizes;
-  while (sizes.size() < 12) {
-    sizes.push_back(limit.records());
-    const int64_t time_ms = fixed_ms + record_ms * static_cast<int64_t>(sizes.back());
-    limit.NoteSuccess(sizes.back(), std::chrono::milliseconds(time_ms));
+// A batch of partition 0 with one record. Its ack is "TOKEN.OFFSET".
+void AddConsumedBatch(int64_t token, int64_t offset, v1::ConsumeResponse* response) {
+  v1::ConsumeResponse::Batch& batch = *response->add_batches();
+  batch.set_token(token);
+  batch.set_ack(absl::StrCat(token, ".", offset));
+  v1::RecordBatch& records = *batch.add_record_batches();
+  records.set_base_offset(offset);
+  records.add_records();
+}
+
+class ConsumeLanesTest : public testing::Test {
+ protected:
+  struct SetClock : Clock {
+    MonoTime Now() const override { return MonoTime() + std::chrono::seconds(seconds.load()); }
+    int64_t WallTimeMs() const override { return 0; }
+    std::atomic<int> seconds{0};
+  };
+
+  ~ConsumeLanesTest() override {
+    lanes_.Close();
+    while (!lanes_.AwaitEnd(std::chrono::seconds(1))) {
+    }
+    lanes_.Join();
   }
-  return sizes;
+
+  // Passes the batches 1 and 2 of the grant 5, and waits until the first one runs.
+  void BeginTwoBatches() {
+    v1::ConsumeResponse response;
+    for (const int64_t offset : {1, 2}) AddConsumedBatch(5, offset, &response);
+    Accept(response);
+    began_.Take();
+  }
+
+  // Each response brings a lease of 9 s.
+  void Accept(v1::ConsumeResponse response) {
+    ASSERT_FALSE(lanes_.Accept(response, clock_.Now() + std::chrono::seconds(9)).has_value());
+  }
+
+  // Lets the handler succeed, and returns the next first request.
+  v1::ConsumeRequest FinishBatch() {
+    may_return_.Give(true);
+    answered_.Take();
+    return FirstRequest();
+  }
+
+  v1::ConsumeRequest FirstRequest() {
+    v1::ConsumeRequest request;
+    lanes_.TakeAnswers(/*is_first=*/true, &request);
+    return request;
+  }
+
+  std::optional<Error> Handle(const Batch& batch) {
+    ++calls_;
+    began_.Give(true);
+    may_return_.Take();
+    last_state_ = batch.state();
+    return std::nullopt;
+  }
+
+  SetClock clock_;
+  MemberWaits waits_;
+  Waiter<bool> began_, may_return_, answered_;
+  std::atomic<int> calls_{0};
+  std::atomic<Shard::State> last_state_{Shard::State::kOwned};
+  ConsumeLanes lanes_{
+      clock_,
+      waits_,
+      {"orders", "billing", "m", [this](const Batch& batch) { return Handle(batch); },
+       [this] { answered_.Give(true); }, [](uint32_t, const Error&) {}}};
+};
+
+TEST_F(ConsumeLanesTest, LateLease_HidesNoGapAndTheSuccessIsReturned) {
+  BeginTwoBatches();
+  clock_.seconds = 9;
+  Accept({});
+  EXPECT_THAT(FirstRequest().running(), ElementsAre("5.1", "5.2"));
+  const v1::ConsumeRequest request = FinishBatch();
+  EXPECT_EQ(last_state_.load(), Shard::State::kLost);
+  EXPECT_THAT(request.returned(), ElementsAre("5.1"));
+  EXPECT_EQ(request.acks_size() + request.running_size(), 0);
 }
 
-TEST(BatchLimitTest, Batches_GrowOnlyWithinTheTarget) {
-  EXPECT_EQ(BatchSizesAt(0, 0).back(), 1000u);
-  const std::vector<size_t> slow = {1, 2, 4, 8, 16, 32, 64, 128, 64, 128, 64, 128};
-  EXPECT_EQ(BatchSizesAt(0, 10), slow);
-  EXPECT_EQ(BatchSizesAt(5000, 0).back(), 1000u) << "a fixed cost needs large batches";
+TEST_F(ConsumeLanesTest, Stop_ReturnsTheWaitingBatchOnlyAfterTheRunningOne) {
+  BeginTwoBatches();
+  lanes_.Stop();
+  EXPECT_EQ(FirstRequest().returned_size(), 0);
+  const v1::ConsumeRequest request = FinishBatch();
+  EXPECT_THAT(request.acks(), ElementsAre("5.1"));
+  EXPECT_THAT(request.returned(), ElementsAre("5.2"));
+  EXPECT_EQ(calls_.load(), 1);
 }
 
-TEST(BatchLimitTest, SmallBatchesOfAQuietInput_NeitherRaiseNorLowerTheLimit) {
-  BatchLimit limit(1000, std::chrono::seconds(1));
-  for (const size_t count : {1u, 2u, 4u, 1u, 3u, 1u}) limit.NoteSuccess(count, Duration(1));
-  EXPECT_EQ(limit.records(), 8u);
+TEST_F(ConsumeLanesTest, NewGrant_DropsTheOldBatchesAndTheOldResult) {
+  BeginTwoBatches();
+  v1::ConsumeResponse response;
+  response.add_lost()->set_token(5);
+  AddConsumedBatch(6, 1, &response);
+  Accept(response);
+  EXPECT_THAT(FirstRequest().running(), ElementsAre("6.1"));
+  EXPECT_THAT(FinishBatch().acks(), ElementsAre("6.1"));
+  EXPECT_EQ(calls_.load(), 2);
+}
+
+std::optional<Error> ConsumeUntilEnd(const FakeNode& node, const BatchHandler& handler) {
+  ClientOptions client;
+  client.bootstrap = {node.address()};
+  ConsumeOptions options;
+  options.until_end = true;
+  return Consume(QuorumClient(client), "orders", "billing", options, handler);
+}
+
+TEST(ConsumeTest, NewStream_RepeatsTheAnswersAndAFailureWithoutAProblemIsTheResult) {
+  FakeNode node;
+  node.consume.Then([](auto*, const v1::ConsumeRequest& first, ConsumeStream stream) {
+    v1::ConsumeResponse response;
+    response.set_resume_token("token");
+    response.mutable_lease()->set_number(first.number());
+    response.mutable_lease()->mutable_valid_for()->set_seconds(3600);
+    for (const int64_t offset : {1, 2, 3}) AddConsumedBatch(5, offset, &response);
+    stream->Write(response);
+    for (v1::ConsumeRequest next; stream->Read(&next) && next.failed().empty();) stream->Write({});
+    return grpc::Status(grpc::StatusCode::UNAVAILABLE, "");
+  });
+  node.consume.Always([](auto...) { return grpc::Status::OK; });
+  const auto error = ConsumeUntilEnd(node, [](const Batch& batch) -> std::optional<Error> {
+    if (batch.records()[0].offset == Offset(1)) return std::nullopt;
+    return ClientError(google::rpc::DATA_LOSS, "declined");
+  });
+  EXPECT_EQ(
+      error.value().ToString(),
+      "DATA_LOSS: consume orders:0 in group billing: the handler failed on offset 2: declined");
+  const v1::ConsumeRequest resumed = node.consume.requests().back();
+  EXPECT_EQ(resumed.resume_token(), "token");
+  EXPECT_THAT(resumed.acks(), ElementsAre("5.1"));
+  ASSERT_EQ(resumed.failed_size(), 1);
+  EXPECT_EQ(resumed.failed(0).ack(), "5.2");
+  EXPECT_FALSE(resumed.leased());
+}
+
+TEST(ConsumeTest, NodeWithoutConsume_FailsWithAdvice) {
+  FakeNode node;
+  const auto error = ConsumeUntilEnd(node, [](const Batch&) { return std::optional<Error>(); });
+  EXPECT_THAT(error.value().message, HasSubstr("upgrade the nodes"));
 }
 
 }  // namespace

@@ -91,6 +91,11 @@ class FakeNode::Log : public v1::LogService::Service {
                     TailWriter writer) override {
     return node_.tail.Run(context, *request, writer);
   }
+  grpc::Status Consume(grpc::ServerContext* context, ConsumeStream stream) override {
+    v1::ConsumeRequest first;
+    if (!stream->Read(&first)) return grpc::Status::CANCELLED;
+    return node_.consume.Run(context, first, stream);
+  }
   grpc::Status TailMany(grpc::ServerContext* context, TailManyStream stream) override {
     for (v1::TailManyRequest request; stream->Read(&request);) {
       const grpc::Status status = node_.tail_many.Run(context, request, stream);

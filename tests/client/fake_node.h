@@ -93,6 +93,7 @@ class Script {
 using TailWriter = grpc::ServerWriter<v1::TailResponse>*;
 using BatchWriter = grpc::ServerWriter<v1::BatchResponse>*;
 using LeadStream = grpc::ServerReaderWriter<v1::LeadResponse, v1::LeadRequest>*;
+using ConsumeStream = grpc::ServerReaderWriter<v1::ConsumeResponse, v1::ConsumeRequest>*;
 using TailManyStream = grpc::ServerReaderWriter<v1::TailManyResponse, v1::TailManyRequest>*;
 
 class FakeNode {
@@ -121,7 +122,8 @@ class FakeNode {
   Script<v1::TailRequest, TailWriter> tail;
   // Gets each request of TailMany. A status other than OK ends the stream.
   Script<v1::TailManyRequest, TailManyStream> tail_many;
-  // Gets the first message of each stream.
+  // These two get the first message of each stream.
+  Script<v1::ConsumeRequest, ConsumeStream> consume;
   Script<v1::LeadRequest, LeadStream> lead;
   Script<v1::WatchOwnersRequest, grpc::ServerWriter<v1::WatchOwnersResponse>*> watch_owners;
   Script<v1::ReadRequest, v1::ReadResponse*> read;

@@ -23,13 +23,13 @@ class MemberWaitsTest : public testing::Test {
 };
 
 TEST_F(MemberWaitsTest, LastingWaits_CauseOneWarningInTenSecondsForTheWholeMember) {
-  waits_.Note(Kind::kInput, {"orders", 2}, "an old cause", At(0));
-  waits_.Note(Kind::kInput, {"orders", 1}, "no leader", At(1));
-  waits_.Note(Kind::kInput, {"orders", 2}, "disk_full", At(3));
+  waits_.Note(Kind::kTable, {"orders", 2}, "an old cause", At(0));
+  waits_.Note(Kind::kTable, {"orders", 1}, "no leader", At(1));
+  waits_.Note(Kind::kTable, {"orders", 2}, "disk_full", At(3));
   EXPECT_THAT(WarningsAt(4), testing::IsEmpty());
   EXPECT_THAT(WarningsAt(5), testing::ElementsAre("blocked on orders:2 for 5 s: disk_full"));
   EXPECT_THAT(WarningsAt(14), testing::IsEmpty());
-  waits_.Update(Kind::kInput, {"orders", 2}, "", At(14));
+  waits_.Update(Kind::kTable, {"orders", 2}, "", At(14));
   EXPECT_THAT(WarningsAt(15), testing::ElementsAre("blocked on orders:1 for 14 s: no leader"));
 }
 

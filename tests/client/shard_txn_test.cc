@@ -34,7 +34,7 @@ class ShardTxnTest : public ProducerTest {
     table.next_offset = Offset(10);
     table.last_epoch = Epoch(3);
     table.rows["k"] = TableRow{"old", Offset(4)};
-    shard_.emplace(grant, table, writer_, lease_end_, client_->core(), waits_, Duration(1));
+    shard_.emplace(grant, table, writer_, lease_end_, client_->core(), waits_);
   }
 
   // The tail is late: it delivers `arriving_` only once the shard waits for it.

@@ -263,8 +263,9 @@ void CallFlow::AttemptFailed(Error error) {
     return Conclude(&*judged_);
   }
   state_ = State::kWaiting;
-  if (settings_.options.on_retry) settings_.options.on_retry(RetryNotice{error, *delay});
-  timer_ = core_.loop.RunAfter(*delay, [self = shared_from_this()] { self->BeginRound(); });
+  const Duration wait = error.retry_delay.has_value() ? *delay : std::min(*delay, backoff_max_);
+  if (settings_.options.on_retry) settings_.options.on_retry(RetryNotice{error, wait});
+  timer_ = core_.loop.RunAfter(wait, [self = shared_from_this()] { self->BeginRound(); });
 }
 
 std::optional<Duration> CallFlow::DelayAfter(const Error& error) {

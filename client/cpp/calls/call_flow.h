@@ -87,6 +87,8 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   void LeaveSilent(const std::string& address);
   // Probes the node of the current attempt (channel_pool.h), because a caller waits for it.
   void ProbeNode();
+  // Shortens the waits between attempts, unless a node asks for a longer one.
+  void LimitBackoff(Duration time_max) { backoff_max_ = time_max; }
   // Whether the current attempt goes through another node although the leader's address is known.
   bool IsRelayedToKnownLeader() const;
 
@@ -174,6 +176,7 @@ class CallFlow : public std::enable_shared_from_this<CallFlow> {
   MonoTime contact_deadline_;
   // From then on, a change goes to any node, which waits for a leader or explains the outage.
   MonoTime leader_checks_end_;
+  Duration backoff_max_ = Duration::max();
   State state_ = State::kConnecting;
   bool cancelled_ = false;
   int attempts_ = 0;

@@ -1,334 +1,342 @@
-// The member's thread for each partition runs ConsumePartition. The caller's thread watches the two
-// topics, and decides when the member leaves.
+// The stream of LogService.Consume. The node joins the group, keeps the positions and cuts the
+// batches, and ConsumeLanes runs them.
 
 #include "client/consume.h"
 
 #include <glog/logging.h>
 
 #include <algorithm>
-#include <atomic>
+#include <chrono>
+#include <functional>
+#include <limits>
+#include <map>
 #include <memory>
-#include <set>
 #include <utility>
 #include <variant>
 
-#include "absl/base/thread_annotations.h"
 #include "absl/strings/str_cat.h"
-#include "base/mutex.h"
-#include "client/admin.h"
+#include "base/check.h"
 #include "client/cpp/calls/deadline.h"
+#include "client/cpp/calls/duplex_flow.h"
+#include "client/cpp/calls/duration_message.h"
 #include "client/cpp/calls/option_checks.h"
-#include "client/cpp/calls/retry_policy.h"
 #include "client/cpp/calls/waiter.h"
-#include "client/cpp/consume/consumer_group.h"
-#include "client/cpp/consume/group_advice.h"
-#include "client/cpp/consume/partition_consumer.h"
+#include "client/cpp/consume/consume_lanes.h"
+#include "client/cpp/lead/member_basics.h"
 #include "client/cpp/lead/member_waits.h"
-#include "client/cpp/lead/owned_shard.h"
 #include "client/quorum_client.h"
 
 namespace quorum::client {
 namespace {
 
-// How often the caller's thread looks for a reason to leave.
+// How often the caller's thread looks at ConsumeOptions::cancelled.
 constexpr Duration kConsumeLook = std::chrono::milliseconds(50);
-constexpr Duration kTopicsLookPeriod = std::chrono::seconds(4);
-// A stop waits for a running look-up.
-constexpr Duration kConsumeLookupTime = std::chrono::seconds(2);
-constexpr Duration kOwnersLookPauseMax = std::chrono::seconds(1);
-constexpr Duration kSurplusLook = std::chrono::milliseconds(500);
+// These two are shorter in a group with a short timeout.
+constexpr Duration kConsumeBeatMax = std::chrono::seconds(1);
+constexpr Duration kConsumeSilenceMax = std::chrono::seconds(3);
+// It counts until a node has told the group's lead.timeout.ms.
+constexpr Duration kAssumedGroupTimeout = std::chrono::seconds(10);
+constexpr uint32_t kConsumeCountMax = std::numeric_limits<int32_t>::max();
 
+v1::ConsumeRequest OpeningRequest(const std::string& topic, const std::string& group,
+                                  const ConsumeOptions& options) {
+  v1::ConsumeRequest request;
+  request.set_topic(topic);
+  request.set_group(group);
+  request.set_member(options.member.empty() ? MadeMemberId(RandomInstance()) : options.member);
+  if (std::holds_alternative<TailFromLatest>(options.start)) request.set_latest(true);
+  if (const auto* time = std::get_if<TailFromTime>(&options.start)) {
+    request.set_timestamp_ms(time->timestamp_ms);
+  }
+  request.set_max_records(
+      static_cast<uint32_t>(std::min<size_t>(options.batch_records_max, kConsumeCountMax)));
+  request.set_window(kConsumeCountMax);
+  if (options.store_interval > Duration(0)) {
+    *request.mutable_store_interval() = EncodeDuration(options.store_interval);
+  }
+  request.set_until_end(options.until_end);
+  return request;
+}
+
+// All but Run and Report belong to the event loop's thread.
 class ConsumeRun {
  public:
-  explicit ConsumeRun(ConsumeCall& call) : call_(call), admin_(call.client) {}
+  ConsumeRun(ClientCore& core, v1::ConsumeRequest opening, const ConsumeOptions& options,
+             const BatchHandler& handler)
+      : core_(core),
+        options_(options),
+        opening_(std::move(opening)),
+        lanes_(core.clock, waits_,
+               {opening_.topic(), opening_.group(), opening_.member(), std::cref(handler),
+                [this] { core_.loop.Post([this] { SendAnswers(); }); },
+                [this](uint32_t partition, const Error& error) { Report(partition, error); }}) {}
 
   std::optional<Error> Run();
 
  private:
-  MonoTime Now() const { return call_.client.core()->clock.Now(); }
-  CallOptions CallOf(Duration timeout) const { return {timeout, call_.options.on_retry}; }
-  LeadOptions MemberOptions() const;
-  std::string Prefixed(const std::string& text) const {
-    return absl::StrCat("consume ", call_.topic, " in group ", call_.group, ": ", text);
-  }
+  using Flow = DuplexFlow<v1::ConsumeRequest, v1::ConsumeResponse>;
 
-  // Describes both topics, and returns why they cannot be used.
-  std::optional<Error> LookAtTopics(Duration timeout);
-  std::optional<Error> ListEnds();
-  // Repeats LookAtTopics if that is due.
-  void WatchTopics();
-  // With `until_end`: whether the member has nothing left to do.
-  bool IsFinished(const Member& member);
-  bool ExpectsMore(const v1::Owners& owners, const std::string& id);
-  bool GivesUpOnUnknownEnd();
+  MonoTime Now() const { return core_.loop.Now(); }
+  Duration BeatInterval() const { return std::min(kConsumeBeatMax, timeout_ / 10); }
+  PartitionName GroupName() const { return {opening_.group(), 0}; }
 
-  // These run on the threads of the shards.
-  void Own(OwnedShard& shard);
-  PartitionOutcome Work(OwnedShard& shard) const;
+  void Start();
+  void OnOpen();
+  void OnRetry(const RetryNotice& notice);
+  void OnMessage(v1::ConsumeResponse& response);
+  // Returns the end of the lease, unless its number is unknown.
+  std::optional<MonoTime> OnLease(const v1::ConsumeResponse::Lease& lease);
+  void OnProblem(uint32_t partition, const Error& error);
+  void OnFinish(const Error* error);
+
+  void Send(v1::ConsumeRequest request, bool is_numbered);
+  void SendAnswers();
+  void WatchSilence();
+  // Runs periodically until the last handler has returned.
+  void Beat();
+  void BeatAfter(Duration delay);
+  void Leave();
+  // Whether a member that leaves has nothing to gain from its stream any more.
+  bool MayGiveUp();
+  void End(std::optional<Error> error);
+
   void Report(uint32_t partition, const Error& error) const;
-  // Counts a failed partition as finished, so that it starves no other one.
-  void GiveUp(uint32_t partition, const Error& error);
-  void End(Error error);
+  void Warn(const std::string& warning) const;
 
-  ConsumeCall& call_;
-  const Admin admin_;
-  // Constant once the member exists.
-  uint32_t first_partition_count_ = 0;
-  TopicOffsets ends_;
-  MonoTime ends_deadline_;
+  ClientCore& core_;
+  const ConsumeOptions& options_;
+  // With the last resume token.
+  v1::ConsumeRequest opening_;
+  MemberWaits waits_;
+  ConsumeLanes lanes_;
+  // Null after the end.
+  std::shared_ptr<Flow> flow_;
+  EventLoop::TimerId beat_, first_answer_limit_;
+  Duration timeout_ = kAssumedGroupTimeout;
+  uint64_t last_number_ = 0;
 
-  std::atomic<uint32_t> partition_count_{0};
-  Mutex mutex_;
-  size_t working_ ABSL_GUARDED_BY(mutex_) = 0;
-  std::set<uint32_t> finished_ ABSL_GUARDED_BY(mutex_);
-  std::optional<Error> error_ ABSL_GUARDED_BY(mutex_);
+  // These describe the current stream. `sent_at_` has the numbers of one timeout without a lease.
+  std::map<uint64_t, MonoTime> sent_at_;
+  bool has_stream_ = false;
+  bool has_answered_ = false;
+  bool is_leased_ = false;
+
+  bool is_leaving_ = false;
+  // Set when the last handler of a leaving member has returned.
+  MonoTime leave_by_ = kNever;
+  std::optional<Error> last_failure_;
+  std::optional<Error> error_;
   // With `until_end`: the partition that has failed first, and its error.
-  std::optional<std::pair<uint32_t, Error>> first_failure_ ABSL_GUARDED_BY(mutex_);
-
-  // These belong to the caller's thread.
-  bool keeps_standbys_ = false;
-  bool has_seen_fault_ = false;
-  MonoTime topics_look_at_ = Now() + kTopicsLookPeriod;
-  MonoTime owners_look_at_ = Now();
-  Duration owners_pause_ = kConsumeLook;
+  std::optional<std::pair<uint32_t, Error>> first_problem_;
 };
 
-LeadOptions ConsumeRun::MemberOptions() const {
-  LeadOptions lead;
-  // With one name for all inputs of a group, each input would get only some of its partitions.
-  lead.name = call_.topic;
-  lead.member = call_.options.member;
-  lead.timeout = call_.options.timeout;
-  lead.append_timeout = kTimeMax;
-  lead.on_retry = call_.options.on_retry;
-  lead.on_warning = call_.options.on_warning;
-  lead.restart_on_error = !call_.options.until_end;
-  lead.on_error = [this](uint32_t partition, const Error& error) { Report(partition, error); };
-  return lead;
+std::optional<Error> ConsumeRun::Run() {
+  CHECK(!core_.loop.OnLoopThread()) << "a callback may not block";
+  core_.loop.Post([this] { Start(); });
+  for (bool is_cancelled = false; !lanes_.AwaitEnd(kConsumeLook);) {
+    if (is_cancelled || !options_.cancelled || !options_.cancelled()) continue;
+    is_cancelled = true;
+    core_.loop.Post([this] { Leave(); });
+    lanes_.Stop();
+  }
+  const std::map<uint32_t, Error> unreported = lanes_.Join();
+  // This is the last task that refers to the object.
+  Waiter<bool> ended;
+  core_.loop.Post([this, &ended] {
+    core_.loop.CancelTimer(beat_);
+    ended.Give(true);
+  });
+  ended.Take();
+  for (const auto& [partition, error] : unreported) OnProblem(partition, error);
+  if (!first_problem_.has_value()) return error_;
+  if (!error_.has_value()) return first_problem_->second;
+  Report(first_problem_->first, first_problem_->second);
+  return error_;
 }
 
-std::optional<Error> ConsumeRun::LookAtTopics(Duration timeout) {
-  const auto refuse = [this](const GroupFault& fault) {
-    return ClientError(google::rpc::INVALID_ARGUMENT,
-                       Prefixed(WithAdvice(fault.why, fault.advice)));
+void ConsumeRun::Start() {
+  Flow::Steps steps;
+  steps.prepare = [](NodeStubs& node, grpc::ClientContext* context, grpc::CompletionQueue* queue) {
+    return node.log->PrepareAsyncConsume(context, queue);
   };
-  const Result<Topic> input = admin_.DescribeTopic(call_.topic, CallOf(timeout));
-  if (!input.ok()) return input.error();
-  partition_count_ = input.value().partition_count();
-  call_.is_compacted = IsCompacted(input.value());
-  if (const auto fault = FindInputFault(input.value(), call_.group)) return refuse(*fault);
-  const Result<Topic> group = admin_.DescribeTopic(call_.group, CallOf(timeout));
-  if (!group.ok()) {
-    Error error = group.error();
-    if (error.reason != v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION) return error;
-    error.message =
-        Prefixed(WithAdvice("the group's topic does not exist",
-                            AdviceToCreate(call_.group, input.value().partition_count())));
-    return error;
+  steps.on_open = [this] { OnOpen(); };
+  steps.on_message = [this](v1::ConsumeResponse& response) { OnMessage(response); };
+  steps.may_end = [this] { return is_leaving_ || options_.until_end; };
+  steps.on_finish = [this](const Error* error) { OnFinish(error); };
+  const CallOptions call{kTimeMax, [this](const RetryNotice& notice) { OnRetry(notice); }};
+  const auto flow = std::make_shared<Flow>(core_, std::nullopt, call, std::move(steps));
+  flow_ = flow;
+  flow->LimitBackoff(timeout_ / 20);
+  first_answer_limit_ = core_.loop.RunAfter(std::min(options_.timeout, kTimeMax), [this] {
+    End(last_failure_.value_or(
+        ClientError(google::rpc::DEADLINE_EXCEEDED, "timed out waiting for a node's answer")));
+  });
+  BeatAfter(BeatInterval());
+  flow->Start();
+}
+
+void ConsumeRun::OnOpen() {
+  has_stream_ = true;
+  v1::ConsumeRequest request = opening_;
+  lanes_.TakeAnswers(/*is_first=*/true, &request);
+  Send(std::move(request), /*is_numbered=*/true);
+  WatchSilence();
+}
+
+void ConsumeRun::OnRetry(const RetryNotice& notice) {
+  has_stream_ = has_answered_ = is_leased_ = false;
+  sent_at_.clear();
+  last_failure_ = notice.error;
+  waits_.Note(MemberWaits::Kind::kJoin, GroupName(), "no node answers: " + notice.error.ToString(),
+              Now());
+  // The flow cannot be stopped from within this callback.
+  if (is_leaving_) BeatAfter(Duration(0));
+  if (options_.on_retry) options_.on_retry(notice);
+}
+
+void ConsumeRun::OnMessage(v1::ConsumeResponse& response) {
+  has_answered_ = true;
+  core_.loop.CancelTimer(first_answer_limit_);
+  if (response.has_timeout()) {
+    const Duration interval = BeatInterval();
+    timeout_ = std::max<Duration>(DecodeDuration(response.timeout()), kConsumeLook);
+    flow_->LimitBackoff(timeout_ / 20);
+    if (BeatInterval() < interval) BeatAfter(Duration(0));
   }
-  keeps_standbys_ = SettingOf(group.value(), "lead.standbys") == "1";
-  if (const auto fault = FindGroupFault(group.value())) return refuse(*fault);
-  if (const auto fault = FindCoverageFault(input.value(), group.value())) return refuse(*fault);
-  return std::nullopt;
-}
-
-// The first call is short, because it waits for partitions without a leader. Each of those asks
-// again on its own thread.
-std::optional<Error> ConsumeRun::ListEnds() {
-  const Duration timeout = call_.options.timeout;
-  ends_deadline_ = DeadlineAfter(Now(), timeout);
-  Result<TopicOffsets> listed =
-      admin_.ListOffsets(call_.topic, {}, CallOf(std::min(timeout, kConsumeLookupTime)));
-  if (!listed.ok() && timeout > kConsumeLookupTime &&
-      RetryPolicy::MayRepeat(CallKind::kRead, listed.error())) {
-    listed = admin_.ListOffsets(call_.topic, {}, CallOf(timeout));
+  if (!response.resume_token().empty()) opening_.set_resume_token(response.resume_token());
+  const bool was_leased = is_leased_;
+  const std::optional<MonoTime> lease_end =
+      response.has_lease() ? OnLease(response.lease()) : std::nullopt;
+  WatchSilence();
+  for (const std::string& warning : response.warnings()) Warn(warning);
+  for (const v1::ConsumeResponse::Problem& problem : response.problems()) {
+    OnProblem(problem.partition(), lanes_.ErrorOf(problem));
   }
-  if (!listed.ok()) return listed.error();
-  ends_ = std::move(listed.value());
-  return std::nullopt;
+  if (std::optional<Error> error = lanes_.Accept(response, lease_end)) {
+    if (!error_.has_value()) error_ = std::move(error);
+    lanes_.Stop();
+    return Leave();
+  }
+  if (is_leased_ && !was_leased) Send({}, /*is_numbered=*/false);
 }
 
-// Only the second fault in a row counts, because one node may not know a change yet.
-void ConsumeRun::WatchTopics() {
-  if (Now() < topics_look_at_) return;
-  topics_look_at_ = Now() + kTopicsLookPeriod;
-  const std::optional<Error> error = LookAtTopics(kConsumeLookupTime);
-  const bool is_fault =
-      error.has_value() && (error->code == google::rpc::INVALID_ARGUMENT ||
-                            error->reason == v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION);
-  if (std::exchange(has_seen_fault_, is_fault) && is_fault) End(*error);
+std::optional<MonoTime> ConsumeRun::OnLease(const v1::ConsumeResponse::Lease& lease) {
+  if (!std::exchange(is_leased_, true)) {
+    flow_->MarkHealthy();
+    waits_.End(MemberWaits::Kind::kJoin, GroupName(), Now());
+  }
+  const auto sent = sent_at_.find(lease.number());
+  if (sent == sent_at_.end()) return std::nullopt;
+  const MonoTime end = sent->second + DecodeDuration(lease.valid_for());
+  sent_at_.erase(sent_at_.begin(), sent);
+  return end;
 }
 
-bool ConsumeRun::IsFinished(const Member& member) {
-  {
-    MutexLock lock(&mutex_);
-    if (working_ > 0 || !member.has_joined()) {
-      owners_pause_ = kConsumeLook;
-      return false;
+void ConsumeRun::OnProblem(uint32_t partition, const Error& error) {
+  if (!options_.until_end || first_problem_.has_value()) return Report(partition, error);
+  first_problem_.emplace(partition, error);
+}
+
+void ConsumeRun::OnFinish(const Error* error) {
+  if (error == nullptr) return End(std::nullopt);
+  Error told = *error;
+  if (told.code == google::rpc::UNIMPLEMENTED) {
+    told.message =
+        "a consumer group needs LogService.Consume, which is not served here; upgrade the nodes "
+        "before their clients, and let proxies pass that method";
+  } else if (told.origin == Error::Origin::kServer &&
+             (told.code == google::rpc::INVALID_ARGUMENT || told.code == google::rpc::NOT_FOUND)) {
+    told.message = absl::StrCat("consume ", opening_.topic(), " in group ", opening_.group(), ": ",
+                                told.message);
+  }
+  End(std::move(told));
+}
+
+void ConsumeRun::Send(v1::ConsumeRequest request, bool is_numbered) {
+  if (!has_stream_) return;
+  request.set_leave(is_leaving_);
+  request.set_leased(is_leased_);
+  if (is_numbered) {
+    request.set_number(++last_number_);
+    while (!sent_at_.empty() && sent_at_.begin()->second < Now() - timeout_) {
+      sent_at_.erase(sent_at_.begin());
     }
+    sent_at_[last_number_] = Now();
   }
-  if (Now() < owners_look_at_) return false;
-  const Result<v1::Owners> owners =
-      admin_.DescribeOwners(call_.group, call_.topic, CallOf(kConsumeLookupTime));
-  owners_look_at_ = Now() + owners_pause_;
-  owners_pause_ = std::min(2 * owners_pause_, kOwnersLookPauseMax);
-  if (!owners.ok() && IsDenial(owners.error())) End(owners.error());
-  if (!owners.ok() || ExpectsMore(owners.value(), member.id())) return false;
-  return owners.value().unowned().empty() || GivesUpOnUnknownEnd();
+  flow_->Write(std::move(request));
 }
 
-// Grants come in several messages, and partitions may be on their way from another member, such as
-// a killed predecessor. Without this look, the call could succeed although nobody has read them.
-bool ConsumeRun::ExpectsMore(const v1::Owners& owners, const std::string& id) {
-  MutexLock lock(&mutex_);
-  bool is_listed = false;
-  for (const v1::Owners::Member& member : owners.members()) {
-    if (member.member() != id) {
-      if (!member.partitions().empty() && (member.disconnected() || member.leaving())) return true;
-      continue;
-    }
-    is_listed = true;
-    if (!keeps_standbys_ && !member.standby().empty()) return true;
-    for (const v1::Holding& holding : member.partitions()) {
-      if (finished_.count(holding.partition()) == 0) return true;
-    }
-  }
-  return !is_listed;
+// Between two streams the answers wait for the next first request.
+void ConsumeRun::SendAnswers() {
+  v1::ConsumeRequest request;
+  lanes_.TakeAnswers(/*is_first=*/false, &request);
+  if (request.ByteSizeLong() > 0) Send(std::move(request), /*is_numbered=*/false);
 }
 
-// The outage that hides the end of a partition may also leave it unowned, so that no thread of a
-// shard ever reports it.
-bool ConsumeRun::GivesUpOnUnknownEnd() {
-  const auto failed = [](const PartitionOffsets& entry) { return entry.has_error(); };
-  if (Now() < ends_deadline_ ||
-      std::none_of(ends_.partitions().begin(), ends_.partitions().end(), failed)) {
-    return false;
-  }
-  const Result<TopicOffsets> listed =
-      admin_.ListOffsets(call_.topic, {}, CallOf(kConsumeLookupTime));
-  if (!listed.ok()) return false;
-  const auto& entries = listed.value().partitions();
-  const auto entry = std::find_if(entries.begin(), entries.end(), failed);
-  if (entry == entries.end()) return false;
-  GiveUp(entry->partition(), ErrorFromStatus(entry->error()));
-  return true;
+void ConsumeRun::WatchSilence() {
+  flow_->ExpectWithin(std::min(kConsumeSilenceMax, timeout_ / 3),
+                      has_answered_ ? BeatInterval() : Duration(0));
 }
 
-void ConsumeRun::Own(OwnedShard& shard) {
-  using Kind = PartitionOutcome::Kind;
-  const uint32_t partition = shard.grant().partition.index;
-  {
-    MutexLock lock(&mutex_);
-    ++working_;
-  }
-  const PartitionOutcome outcome = Work(shard);
-  {
-    MutexLock lock(&mutex_);
-    --working_;
-    if (outcome.kind == Kind::kFinished) finished_.insert(partition);
-  }
-  if (outcome.kind == Kind::kTopicFailed) End(outcome.error);
-  if (outcome.kind != Kind::kPartitionFailed || shard.state() == Shard::State::kLost) return;
-  // Lead ignores a failure after a revoke, and a stop must not turn into one.
-  if (call_.stopping || shard.state() == Shard::State::kRevoked) {
-    Report(partition, outcome.error);
-  } else if (call_.options.until_end) {
-    GiveUp(partition, outcome.error);
-  } else {
-    shard.Fail(outcome.error);
-  }
+void ConsumeRun::Beat() {
+  BeatAfter(BeatInterval());
+  Send({}, /*is_numbered=*/true);
+  for (const std::string& warning : waits_.TakeWarnings(Now(), timeout_)) Warn(warning);
+  lanes_.ReportHangs(timeout_);
+  if (is_leaving_ && MayGiveUp()) End(std::nullopt);
 }
 
-PartitionOutcome ConsumeRun::Work(OwnedShard& shard) const {
-  const uint32_t partition = shard.grant().partition.index;
-  ConsumePlan plan{call_.options.start};
-  if (call_.options.until_end) {
-    for (const PartitionOffsets& entry : ends_.partitions()) {
-      if (entry.partition() != partition) continue;
-      if (entry.has_error()) {
-        plan.end_deadline = ends_deadline_;
-      } else {
-        plan.end = Offset(entry.latest_offset());
-      }
-    }
-    if (!plan.end.has_value() && !plan.end_deadline.has_value()) {
-      return {PartitionOutcome::Kind::kFinished};
-    }
-    plan.topic_id = ends_.topic_id();
-    return ConsumePartition(call_, plan, shard);
+void ConsumeRun::BeatAfter(Duration delay) {
+  core_.loop.CancelTimer(beat_);
+  beat_ = core_.loop.RunAfter(delay, [this] { Beat(); });
+}
+
+void ConsumeRun::Leave() {
+  if (!std::exchange(is_leaving_, true)) Beat();
+}
+
+bool ConsumeRun::MayGiveUp() {
+  if (leave_by_ == kNever && !lanes_.HasRunningHandler()) {
+    leave_by_ = DeadlineAfter(Now(), options_.timeout);
   }
-  while (partition >= partition_count_) {
-    if (shard.AwaitEnd(kSurplusLook)) return {};
-  }
-  // Writers may find a new partition before this member does.
-  if (partition >= first_partition_count_ && std::holds_alternative<TailFromLatest>(plan.start)) {
-    plan.start = TailFromEarliest{};
-  }
-  return ConsumePartition(call_, plan, shard);
+  const MonoTime lease_end = lanes_.lease_end();
+  if (Now() >= leave_by_ || (lease_end != MonoTime::min() && Now() >= lease_end)) return true;
+  return !has_answered_ && !lanes_.HasGrant();
+}
+
+void ConsumeRun::End(std::optional<Error> error) {
+  if (flow_ == nullptr) return;
+  if (!error_.has_value()) error_ = std::move(error);
+  has_stream_ = false;
+  std::exchange(flow_, nullptr)->Stop();
+  core_.loop.CancelTimer(first_answer_limit_);
+  waits_.End(MemberWaits::Kind::kJoin, GroupName(), Now());
+  lanes_.Close();
 }
 
 void ConsumeRun::Report(uint32_t partition, const Error& error) const {
-  if (call_.options.on_error) return call_.options.on_error(partition, error);
+  if (options_.on_error) return options_.on_error(partition, error);
   LOG(WARNING) << "quorum: " << error.ToString();
 }
 
-void ConsumeRun::GiveUp(uint32_t partition, const Error& error) {
-  bool is_first = false;
-  {
-    MutexLock lock(&mutex_);
-    finished_.insert(partition);
-    is_first = !first_failure_.has_value();
-    if (is_first) first_failure_.emplace(partition, error);
-  }
-  if (!is_first) Report(partition, error);
-}
-
-void ConsumeRun::End(Error error) {
-  MutexLock lock(&mutex_);
-  if (!error_.has_value()) error_ = std::move(error);
-  call_.stopping = true;
-}
-
-std::optional<Error> ConsumeRun::Run() {
-  const ConsumeOptions& options = call_.options;
-  if (auto error = LookAtTopics(options.timeout)) return error;
-  first_partition_count_ = partition_count_;
-  if (auto error = options.until_end ? ListEnds() : std::nullopt) return error;
-  // A member makes no other kind of shard.
-  Member member(call_.client, call_.group, MemberOptions(),
-                [this](Shard& shard) { Own(static_cast<OwnedShard&>(shard)); });
-  while (!call_.stopping && !member.AwaitEnd(kConsumeLook)) {
-    if ((options.cancelled && options.cancelled()) || (options.until_end && IsFinished(member))) {
-      break;
-    }
-    WatchTopics();
-  }
-  call_.stopping = true;
-  member.Leave();
-  std::optional<Error> result = member.Wait();
-  MutexLock lock(&mutex_);
-  if (error_.has_value()) result = error_;
-  if (!first_failure_.has_value()) return result;
-  if (!result.has_value()) return first_failure_->second;
-  Report(first_failure_->first, first_failure_->second);
-  return result;
+void ConsumeRun::Warn(const std::string& warning) const {
+  const std::string line =
+      absl::StrCat("member ", opening_.member(), " of ", opening_.group(), ": ", warning);
+  if (options_.on_warning) return options_.on_warning(line);
+  LOG(WARNING) << "quorum: " << line;
 }
 
 }  // namespace
 
-const Grant& Batch::grant() const { return shard_.grant(); }
+Shard::State Batch::state() const { return lanes_.AwaitLoss(partition(), Duration(0)); }
 
-Shard::State Batch::state() const { return shard_.state(); }
-
-bool Batch::AwaitLoss(Duration time_max) const { return shard_.AwaitLoss(time_max); }
-
-MonoTime Batch::lease_end() const { return shard_.lease_end(); }
-
-void Batch::RestartClock() const {
-  const MonoTime now = shard_.clock().Now();
-  shard_.waits().End(MemberWaits::Kind::kBatch, input_, now);
-  shard_.waits().Note(MemberWaits::Kind::kBatch, input_, "", now);
+bool Batch::AwaitLoss(Duration time_max) const {
+  return lanes_.AwaitLoss(partition(), time_max) == Shard::State::kLost;
 }
+
+MonoTime Batch::lease_end() const { return lanes_.lease_end(); }
+
+void Batch::RestartClock() const { lanes_.RestartClock(partition()); }
 
 Error WithoutSkipAdvice(Error error) {
   error.metadata[kNoSkipAdviceDetail] = "true";
@@ -340,18 +348,9 @@ std::optional<Error> Consume(const QuorumClient& client, const std::string& topi
                              const BatchHandler& handler) {
   if (auto error = CheckOptions(options)) return error;
   if (!handler) return NotSentError(google::rpc::INVALID_ARGUMENT, "Consume needs a handler");
-  ClientCore& core = *client.core();
-  const auto mux = std::make_shared<TailMux>(core, CallOptions{kTimeMax, options.on_retry});
-  ConsumeCall call{client, topic, group, options, handler, mux};
-  std::optional<Error> error = ConsumeRun(call).Run();
-  // After this task nothing calls `on_retry`, which may use objects that the caller destroys next.
-  Waiter<bool> stopped;
-  core.loop.Post([&stopped, mux] {
-    mux->Stop();
-    stopped.Give(true);
-  });
-  stopped.Take();
-  return error;
+  v1::ConsumeRequest opening = OpeningRequest(topic, group, options);
+  if (auto error = CheckNamesAreUtf8({topic, group, opening.member()})) return error;
+  return ConsumeRun(*client.core(), std::move(opening), options, handler).Run();
 }
 
 }  // namespace quorum::client

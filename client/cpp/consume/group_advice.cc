@@ -26,20 +26,6 @@ std::string AdviceToRepair(const std::string& group, const PartitionName& input)
   return absl::StrCat("run: quorumctl seek --group=", group, " --repair -- ", input.ToString());
 }
 
-std::string AdviceToSkip(const std::string& group, const PartitionName& input, Offset offset,
-                         uint64_t topic_id) {
-  if (!IsTopicName(group) || !IsTopicName(input.topic)) return "";
-  return absl::StrCat("to skip the record, run: quorumctl seek --group=", group,
-                      " --skip=", offset.value(), " --topic-id=", topic_id, " -- ",
-                      input.ToString());
-}
-
-std::string AdviceToCreate(const std::string& group, uint32_t partitions) {
-  if (!IsTopicName(group)) return "";
-  return absl::StrCat("to create it, run: quorumctl topic create --partitions=", partitions,
-                      " --config=cleanup.policy=compact --config=segment.bytes=1MiB -- ", group);
-}
-
 std::string AdviceToGrow(const std::string& group, uint32_t partitions) {
   if (!IsTopicName(group)) return "";
   return absl::StrCat("to grow the group, run: quorumctl topic alter --partitions=", partitions,

@@ -1,22 +1,19 @@
 #include "client/cpp/lead/member_core.h"
 
 #include <glog/logging.h>
-#include <sys/random.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <chrono>
-#include <cstring>
 #include <functional>
 #include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "base/check.h"
-#include "base/text/shown.h"
 #include "client/cpp/calls/deadline.h"
+#include "client/cpp/calls/duration_message.h"
 #include "client/cpp/calls/option_checks.h"
+#include "client/cpp/lead/member_basics.h"
 
 namespace quorum::client {
 namespace {
@@ -30,23 +27,9 @@ constexpr Duration kRestartPauseMax = std::chrono::seconds(10);
 constexpr Duration kFailureMemory = std::chrono::minutes(1);
 constexpr Duration kLongWaitsLookMax = std::chrono::seconds(1);
 
-// Not from the client's seed, because two copies of a program may have the same one.
-uint64_t RandomInstance() {
-  uint64_t instance = 0;
-  while (instance == 0) CHECK_EQ(getentropy(&instance, sizeof(instance)), 0);
-  return instance;
-}
-
-std::string MadeMemberId(uint64_t instance) {
-  std::array<char, 200> host = {};
-  if (gethostname(host.data(), host.size() - 1) != 0) host = {};
-  return absl::StrCat(host.data(), "-", absl::Hex(instance >> 32, absl::kZeroPad8));
-}
-
 // The server may be broken, so the result is in [1 ms, 1 year].
 Duration CoordinatorsDuration(const google::protobuf::Duration& message) {
-  const std::chrono::seconds seconds(std::clamp<int64_t>(message.seconds(), 0, 365 * 86'400));
-  return std::max<Duration>(seconds + Duration(message.nanos()), std::chrono::milliseconds(1));
+  return std::max<Duration>(DecodeDuration(message), std::chrono::milliseconds(1));
 }
 
 v1::Holding HoldingOf(const Grant& grant) {
@@ -55,28 +38,6 @@ v1::Holding HoldingOf(const Grant& grant) {
   holding.set_token(grant.token.value());
   holding.set_leader_epoch(grant.leader_epoch.value());
   return holding;
-}
-
-void* RunFunctionThread(void* body) {
-  const std::unique_ptr<std::function<void()>> owned(static_cast<std::function<void()>*>(body));
-  (*owned)();
-  return nullptr;
-}
-
-// Returns an errno, or 0. The standard library would end the process if no thread is left.
-int StartFunctionThread(std::function<void()> body, pthread_t* thread) {
-  auto* const passed = new std::function<void()>(std::move(body));
-  const int error = pthread_create(thread, nullptr, &RunFunctionThread, passed);
-  if (error != 0) delete passed;
-  return error;
-}
-
-Error NoThreadError(const PartitionName& partition, int error) {
-  return ClientError(
-      google::rpc::RESOURCE_EXHAUSTED,
-      absl::StrCat("cannot start a thread for ", partition.ToString(), ": ", std::strerror(error),
-                   "; each owned partition needs one, so raise the limit of tasks "
-                   "(ulimit -u, TasksMax or pids.max), or run more members"));
 }
 
 }  // namespace
@@ -102,11 +63,8 @@ MemberCore::MemberCore(const std::shared_ptr<ClientCore>& client, Producer& prod
 void MemberCore::Start() {
   if (client_.bad_option.has_value()) return Stop(*client_.bad_option);
   if (const std::optional<Error> error = CheckOptions(options_)) return Stop(*error);
-  for (const std::string& words : {topic_, options_.name, id_, options_.address}) {
-    if (text::IsUtf8(words)) continue;
-    return Stop(NotSentError(google::rpc::INVALID_ARGUMENT,
-                             absl::StrCat("\"", text::Shown(words), "\" is not UTF-8")));
-  }
+  if (auto error = CheckNamesAreUtf8({topic_, options_.name, id_, options_.address}))
+    return Stop(*error);
   Set(&limit_, options_.timeout, [this] {
     Stop(last_failure_.value_or(ClientError(google::rpc::DEADLINE_EXCEEDED,
                                             "timed out waiting for the group coordinator")));
@@ -389,14 +347,14 @@ bool MemberCore::Run(uint32_t partition) {
   const bool follows = options_.follow && table.has_value();
   const TailSpec rest = follows ? RestOf(place.grant->partition, *table) : TailSpec();
   producer_.Adopt(place.grant->partition, place.grant->producer);
-  const auto shard =
-      std::make_shared<OwnedShard>(*place.grant, std::move(table), producer_, lease_end_,
-                                   shared_client_.lock(), *waits_, timeout_);
+  const auto shard = std::make_shared<OwnedShard>(*place.grant, std::move(table), producer_,
+                                                  lease_end_, shared_client_.lock(), *waits_);
   pthread_t thread = {};
-  const int error = StartFunctionThread(
-      [self = shared_from_this(), shard, follows] { self->RunFunction(shard, follows); }, &thread);
-  if (error != 0) {
-    LeaveFor(partition, NoThreadError(shard->grant().partition, error));
+  const auto body = [self = shared_from_this(), shard, follows] {
+    self->RunFunction(shard, follows);
+  };
+  if (const auto error = StartPartitionThread(shard->grant().partition, body, &thread)) {
+    LeaveFor(partition, *error);
     return false;
   }
   place.running = shard;
@@ -434,7 +392,6 @@ void MemberCore::OnReturned(uint32_t partition) {
   PartitionState& place = partitions_[partition];
   if (place.RunsGrant()) Release(partition);
   if (tables_.has_value()) tables_->EndFeed(partition);
-  if (place.running->has_progressed()) place.failed_at = MonoTime::min();
   const std::optional<Error> failure = std::exchange(place.running, nullptr)->failure();
   if (failure.has_value()) OnFailure(partition, *failure);
   Advance(partition);

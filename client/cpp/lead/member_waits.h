@@ -21,7 +21,7 @@ namespace quorum::client {
 class MemberWaits {
  public:
   // A partition has at most one wait of each kind. All but kBatch block the member.
-  enum class Kind { kJoin, kGrant, kTable, kInput, kAppend, kBatch };
+  enum class Kind { kJoin, kGrant, kTable, kAppend, kBatch };
 
   // A shorter wait is normal, as during an election.
   static constexpr Duration kBlockedAfter = std::chrono::seconds(5);

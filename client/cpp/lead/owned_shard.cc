@@ -56,8 +56,7 @@ Duration AppendTimeOf(const LeadOptions& options) {
 
 OwnedShard::OwnedShard(Grant grant, std::optional<TableState> table, Producer& producer,
                        const std::atomic<MonoTime>& lease_end,
-                       const std::shared_ptr<ClientCore>& client, MemberWaits& waits,
-                       Duration group_timeout)
+                       const std::shared_ptr<ClientCore>& client, MemberWaits& waits)
     : grant_(std::move(grant)),
       keeps_rows_(table.has_value()),
       producer_(producer),
@@ -65,7 +64,6 @@ OwnedShard::OwnedShard(Grant grant, std::optional<TableState> table, Producer& p
       lease_end_(lease_end),
       clock_(client->clock),
       waits_(waits),
-      group_timeout_(group_timeout),
       table_(std::move(table).value_or(TableState())) {}
 
 void OwnedShard::Follow(const LeadOptions& options, OnDemand on_demand) {

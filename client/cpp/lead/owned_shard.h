@@ -38,15 +38,7 @@ class OwnedShard final : public Shard {
   // rows. The references must be valid while the function runs.
   OwnedShard(Grant grant, std::optional<TableState> table, Producer& producer,
              const std::atomic<MonoTime>& lease_end, const std::shared_ptr<ClientCore>& client,
-             MemberWaits& waits, Duration group_timeout);
-
-  MemberWaits& waits() const { return waits_; }
-  const Clock& clock() const { return clock_; }
-  // The group's lead.timeout.ms at the time of the grant.
-  Duration group_timeout() const { return group_timeout_; }
-  // A failure after this call restarts the shard with the shortest pause.
-  void NoteProgress() { has_progressed_ = true; }
-  bool has_progressed() const { return has_progressed_.load(); }
+             MemberWaits& waits);
 
   // Makes the table follow the events of Offer. Must run before the function. `on_demand` is called
   // on the function's thread when the event queue has space again, and while an append waits for
@@ -56,17 +48,6 @@ class OwnedShard final : public Shard {
   void Follow(const LeadOptions& options, OnDemand on_demand);
   // Queues an event. False is backpressure: offer no more until `on_demand` is called.
   bool Offer(TailEvent event, size_t bytes);
-  struct Events {
-    std::deque<TailEvent> events;
-    // Offer has returned false for them.
-    bool was_full = false;
-  };
-  // Waits for events until `until` or the state `stop`, and removes those that have come. A lost
-  // shard has none.
-  Events TakeEvents(MonoTime until, State stop);
-
-  // Waits for the state kLost, at most for `time_max`. Returns true if that is the state.
-  bool AwaitLoss(Duration time_max) { return AwaitState(State::kLost, time_max); }
 
   // Advances the state; it never goes back.
   void End(State state);
@@ -89,6 +70,15 @@ class OwnedShard final : public Shard {
   Result<std::vector<KeyEntry>> Txn(KeyTxn txn) override;
 
  private:
+  struct Events {
+    std::deque<TailEvent> events;
+    // Offer has returned false for them.
+    bool was_full = false;
+  };
+
+  // Waits for events until `until` or the state `stop`, and removes those that have come. A lost
+  // shard has none.
+  Events TakeEvents(MonoTime until, State stop);
   bool AwaitState(State least, Duration time_max);
   void Apply(Offset offset, std::vector<v1::Record> records);
   // Applies the result of TakeEvents to the table.
@@ -107,8 +97,6 @@ class OwnedShard final : public Shard {
   const std::atomic<MonoTime>& lease_end_;
   const Clock& clock_;
   MemberWaits& waits_;
-  const Duration group_timeout_;
-  std::atomic<bool> has_progressed_{false};
   // Follow moves the rows from `table_` to `fold_`, which applies the events.
   TableState table_;
   std::optional<TableFold> fold_;
