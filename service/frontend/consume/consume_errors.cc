@@ -38,13 +38,17 @@ absl::string_view CutText(absl::string_view text, size_t bytes) {
 bool HasOpeningField(const v1::ConsumeRequest& request) {
   return !request.topic().empty() || !request.group().empty() || !request.member().empty() ||
          request.start_case() != v1::ConsumeRequest::START_NOT_SET || request.max_records() > 0 ||
-         request.window() > 0 || request.has_store_interval() || request.as_text() ||
-         request.until_end() || !request.resume_token().empty() || !request.cluster_id().empty();
+         request.window() > 0 || request.window_bytes() > 0 || request.has_batch_time_max() ||
+         request.has_store_interval() || request.as_text() || request.until_end() ||
+         !request.resume_token().empty() || !request.cluster_id().empty();
 }
 
 }  // namespace
 
 std::optional<CallError> CheckConsumeRequest(const v1::ConsumeRequest& request, bool is_first) {
+  if (!request.handler_times().empty() && request.handler_times_size() != request.acks_size()) {
+    return InvalidField("handler_times", "must be empty, or have one entry for each of acks");
+  }
   if (!is_first) {
     if (!HasOpeningField(request)) return std::nullopt;
     return InvalidField("topic",
@@ -66,6 +70,10 @@ std::optional<CallError> CheckConsumeRequest(const v1::ConsumeRequest& request, 
   if (request.timestamp_ms() < 0) return InvalidField("timestamp_ms", "must be at least 0");
   if (!DecodeDuration(request.store_interval()).has_value()) {
     return InvalidField("store_interval", "must be a duration of at least 0s");
+  }
+  if (request.has_batch_time_max() &&
+      DecodeDuration(request.batch_time_max()) <= Duration::zero()) {
+    return InvalidField("batch_time_max", "must be a duration above 0s");
   }
   return std::nullopt;
 }
@@ -107,8 +115,8 @@ grpc::Status CheckConsumeTopics(const ClientParts& parts, const v1::ConsumeReque
   return UnfitTopic("group",
                     absl::StrCat("the topic has ", partitions,
                                  " partitions, but the group has only ", group->partitions.size()),
-                    absl::StrCat("; run: quorumctl topic alter --partitions=", partitions,
-                                 " --force -- ", first.group()));
+                    absl::StrCat("; to grow the group, run: quorumctl topic alter --partitions=",
+                                 partitions, " --force -- ", first.group()));
 }
 
 grpc::Status HandlerFailed(const v1::ConsumeRequest& first, const Ack& batch,
@@ -138,8 +146,9 @@ grpc::Status ExplainRead(const v1::ConsumeRequest& first, uint32_t partition,
   }
   const std::string which =
       position.has_value() ? "the position " + FormatPosition(*position) : "the earliest position";
-  return Reworded(cause, absl::StrCat(which, " is gone: ", cause.error_message(),
-                                      RepairAdvice(first, partition)));
+  return Reworded(cause, absl::StrCat(which, " is gone: ",
+                                      is_foreign ? ErrorInfoOf(error)->reason() + ": " : "",
+                                      cause.error_message(), RepairAdvice(first, partition)));
 }
 
 grpc::Status BadPosition(const v1::ConsumeRequest& first, uint32_t partition,
@@ -150,9 +159,7 @@ grpc::Status BadPosition(const v1::ConsumeRequest& first, uint32_t partition,
 }
 
 grpc::Status RecordsMissing(const std::string& why) {
-  return CallError(v1::ERROR_REASON_OFFSET_OUT_OF_RANGE,
-                   "the log no longer has the next record; " + why)
-      .ToGrpc();
+  return CallError(v1::ERROR_REASON_OFFSET_OUT_OF_RANGE, why).ToGrpc();
 }
 
 grpc::Status Reworded(const grpc::Status& status, const std::string& message) {

@@ -14,7 +14,7 @@ namespace quorum::frontend {
 namespace {
 
 constexpr size_t kGrantNumbers = 5;
-constexpr size_t kAckNumbers = kGrantNumbers + 5;
+constexpr size_t kAckNumbers = kGrantNumbers + 6;
 constexpr size_t kResumeHeadNumbers = 6;
 
 void AddGrant(const ConsumerGrant& grant, std::vector<int64_t>* numbers) {
@@ -61,9 +61,12 @@ ConsumeTokens::ConsumeTokens(absl::string_view topic, absl::string_view group)
       resume_kind_(TokenKindOf("c", absl::StrCat(topic, " ", group))) {}
 
 std::string ConsumeTokens::Format(const Ack& ack) const {
-  std::vector<int64_t> numbers{static_cast<int64_t>(ack.group_id), ack.first_offset,
-                               static_cast<int64_t>(ack.next.topic_id), ack.next.offset,
-                               ack.next.last_epoch};
+  std::vector<int64_t> numbers{static_cast<int64_t>(ack.group_id),
+                               ack.first_offset,
+                               static_cast<int64_t>(ack.next.topic_id),
+                               ack.next.offset,
+                               ack.next.last_epoch,
+                               ack.base_offset};
   AddGrant(ack.grant, &numbers);
   return FormatNumbers(ack_kind_, numbers);
 }
@@ -73,9 +76,10 @@ std::optional<Ack> ConsumeTokens::ParseAck(absl::string_view text) const {
   if (!numbers.has_value()) return std::nullopt;
   const std::span<const int64_t> n = *numbers;
   const Ack ack{static_cast<uint64_t>(n[0]),
-                GrantIn(n.subspan(5)),
+                GrantIn(n.subspan(6)),
                 n[1],
-                {static_cast<uint64_t>(n[2]), n[3], n[4]}};
+                {static_cast<uint64_t>(n[2]), n[3], n[4]},
+                n[5]};
   return IsInRange(ack.next) ? std::optional(ack) : std::nullopt;
 }
 

@@ -50,6 +50,8 @@ struct Ack {
   ConsumerGrant grant;
   int64_t first_offset = 0;
   GroupPosition next;
+  // The stored offset when the batch was cut.
+  int64_t base_offset = 0;
 };
 
 struct Resume {

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/plant.h"
+#include "service/rpc/call_deadline.h"
 
 namespace quorum::frontend {
 namespace {
@@ -38,11 +39,11 @@ Consumer::Consumer(ConsumeContext& context, const std::vector<Resume::Claim>& cl
     for (const Resume::Claim& claim : claims) Add(claim, Origin::kClaimed);
   }
   if (!Planted(Plant::kRepeatedAckIsDropped)) {
-    for (const std::string& ack : first.acks()) Take(ack, Answer::kAdopt);
+    for (const std::string& ack : first.acks()) Adopt(ack);
   }
-  for (const std::string& ack : first.running()) Take(ack, Answer::kAdopt);
-  for (const std::string& ack : first.returned()) Take(ack, Answer::kAdopt);
-  for (const auto& failure : first.failed()) Take(failure.ack(), Answer::kAdopt);
+  for (const std::string& ack : first.running()) Adopt(ack);
+  for (const std::string& ack : first.returned()) Adopt(ack);
+  for (const auto& failure : first.failed()) Adopt(failure.ack());
   TakeAnswers(first);
   if (!first.until_end()) return;
   until_end_.emplace(context_, [this](uint32_t partition, int64_t token) {
@@ -60,30 +61,43 @@ void Consumer::OnRequest(const v1::ConsumeRequest& request) {
 void Consumer::TakeAnswers(const v1::ConsumeRequest& request) {
   context_.is_leaving = context_.is_leaving || request.leave();
   member_.Hear(request.number());
-  for (const auto& failure : request.failed())
-    Take(failure.ack(), Answer::kFailed, failure.message());
-  for (const std::string& ack : request.returned()) Take(ack, Answer::kReturned);
-  for (const std::string& ack : request.acks()) Take(ack, Answer::kAck);
+  for (const auto& failure : request.failed()) {
+    Answer(failure.ack(),
+           [&](auto& consumer, const Ack& batch) { consumer.OnFailed(batch, failure); });
+  }
+  for (const std::string& ack : request.returned()) {
+    Answer(ack, [](auto& consumer, const Ack& batch) { consumer.OnReturned(batch); });
+  }
+  for (int i = 0; i < request.acks_size(); ++i) {
+    const auto time =
+        request.handler_times().empty() ? std::nullopt : DecodeDuration(request.handler_times(i));
+    Answer(request.acks(i),
+           [time](auto& consumer, const Ack& batch) { consumer.OnAck(batch, time); });
+  }
 }
 
-void Consumer::Take(const std::string& text, Answer answer, const std::string& message) {
+std::optional<Ack> Consumer::Parse(const std::string& text) {
   const std::optional<Ack> batch = context_.tokens.ParseAck(text);
-  if (!batch.has_value()) {
-    return context_.End(InvalidField("acks",
-                                     "each entry, also of running, failed and returned, must be "
-                                     "the ack of a batch of this topic and group")
-                            .ToGrpc());
-  }
-  if (batch->group_id != context_.resume.group_id) return;
-  const ConsumerGrant& grant = batch->grant;
-  if (answer == Answer::kAdopt && !partitions_.contains(grant.partition))
-    Add({grant}, Origin::kAcked);
-  PartitionConsumer* consumer = Find(grant.partition, grant.token);
-  if (consumer == nullptr) return;
-  if (answer == Answer::kAdopt) consumer->Adopt(*batch);
-  if (answer == Answer::kFailed) consumer->OnFailed(*batch, message);
-  if (answer == Answer::kReturned) consumer->OnReturned(*batch);
-  if (answer == Answer::kAck) consumer->OnAck(*batch);
+  if (batch.has_value()) return batch->group_id == context_.resume.group_id ? batch : std::nullopt;
+  context_.End(InvalidField("acks",
+                            "each entry, also of running, failed and returned, must be the ack of "
+                            "a batch of this topic and group")
+                   .ToGrpc());
+  return std::nullopt;
+}
+
+template <typename Take>
+void Consumer::Answer(const std::string& text, Take take) {
+  const std::optional<Ack> batch = Parse(text);
+  if (!batch.has_value()) return;
+  if (auto* consumer = Find(batch->grant.partition, batch->grant.token)) take(*consumer, *batch);
+}
+
+void Consumer::Adopt(const std::string& text) {
+  const std::optional<Ack> batch = Parse(text);
+  if (!batch.has_value()) return;
+  if (!partitions_.contains(batch->grant.partition)) Add({batch->grant}, Origin::kAcked);
+  if (auto* consumer = Find(batch->grant.partition, batch->grant.token)) consumer->Adopt(*batch);
 }
 
 void Consumer::Add(const Resume::Claim& claim, Origin origin) {
@@ -216,8 +230,13 @@ void Consumer::WarnIfBlocked() {
 
 size_t Consumer::Room() const {
   size_t room = std::max<size_t>(context_.first.window(), 1);
-  for (const auto& [index, consumer] : partitions_) room -= std::min(room, consumer.unanswered());
-  return member_.HasLease() ? room : 0;
+  size_t bytes = 0;
+  for (const auto& [index, consumer] : partitions_) {
+    room -= std::min(room, consumer.unanswered());
+    bytes += consumer.UnansweredBytes();
+  }
+  const bool is_full = context_.first.window_bytes() > 0 && bytes >= context_.first.window_bytes();
+  return member_.HasLease() && !is_full ? room : 0;
 }
 
 std::string Consumer::TakeBatches() {

@@ -53,9 +53,12 @@ class Consumer {
   std::string Token() const;
 
  private:
-  enum class Answer { kAdopt, kFailed, kReturned, kAck };
-
-  void Take(const std::string& text, Answer answer, const std::string& message = "");
+  // Ends the stream if the text is no ack. Returns nothing for one of a replaced group, too.
+  std::optional<Ack> Parse(const std::string& text);
+  void Adopt(const std::string& text);
+  // Calls `take` with the consumer and the ack of the batch, unless its grant has ended.
+  template <typename Take>
+  void Answer(const std::string& text, Take take);
   void TakeAnswers(const v1::ConsumeRequest& request);
   void OnChange(const v1::LeadResponse& message);
   void Add(const Resume::Claim& claim, PartitionConsumer::Origin origin);

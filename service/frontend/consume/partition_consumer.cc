@@ -63,7 +63,7 @@ bool PartitionConsumer::Awaits(const Ack& batch) const {
                      [&](const auto& one) { return one.ack.next.offset == batch.next.offset; });
 }
 
-void PartitionConsumer::OnAck(const Ack& batch) {
+void PartitionConsumer::OnAck(const Ack& batch, std::optional<Duration> handler_time) {
   if (!Awaits(batch)) return;
   const MonoTime now = context_.Now();
   const auto end = std::find_if(unanswered_.begin(), unanswered_.end(), [&](const auto& other) {
@@ -71,7 +71,8 @@ void PartitionConsumer::OnAck(const Ack& batch) {
   });
   const Unanswered last = *std::prev(end);
   const Duration took = now - std::max(answered_at_, unanswered_.front().sent_at);
-  if (last.records > 0) Resize(last.records, took / (end - unanswered_.begin()));
+  if (last.records > 0)
+    Resize(last.records, handler_time.value_or(took / (end - unanswered_.begin())));
   unanswered_.erase(unanswered_.begin(), end);
   answered_at_ = now;
   // All partitions are due at the same times, so that their stores share requests and fsyncs. An
@@ -79,13 +80,18 @@ void PartitionConsumer::OnAck(const Ack& batch) {
   const Duration interval = last.records > 0 ? StoreIntervalOf(context_.first) : Duration::zero();
   if (!unstored_.has_value()) store_due_ = RoundUp(now, interval);
   unstored_ = last.ack.next;
+  unstored_base_ = last.records > 0 ? std::nullopt : std::optional(last.ack.base_offset);
   has_handled_ = true;
 }
 
 // A stop or a rebalance repeats a batch that outlasts the group's timeout.
 void PartitionConsumer::Resize(int64_t records, Duration took) {
   if (records == 1) single_ = took;
-  limit_ = took <= std::max(context_.timeout / 3, 2 * single_)
+  Duration time_max = context_.timeout;
+  if (context_.first.has_batch_time_max()) {
+    time_max = std::min(time_max, *DecodeDuration(context_.first.batch_time_max()));
+  }
+  limit_ = took <= std::max(time_max / 3, 2 * single_)
                ? std::max(limit_, std::min(2 * records, records_max()))
                : std::max<int64_t>(records / 2, 1);
 }
@@ -95,11 +101,12 @@ void PartitionConsumer::ForgetFrom(const Ack& batch) {
                 [&](const auto& other) { return other.ack.next.offset >= batch.next.offset; });
 }
 
-void PartitionConsumer::OnFailed(const Ack& batch, const std::string& message) {
+void PartitionConsumer::OnFailed(const Ack& batch, const v1::ConsumeRequest::Failure& failure) {
   if (!Awaits(batch)) return;
   ForgetFrom(batch);
   // A stop says nothing about the record.
-  Fail(HandlerFailed(context_.first, batch, message, /*advises_skip=*/!context_.is_leaving));
+  Fail(HandlerFailed(context_.first, batch, failure.message(),
+                     /*advises_skip=*/!context_.is_leaving && !failure.blameless()));
 }
 
 void PartitionConsumer::OnReturned(const Ack& batch) {
@@ -178,7 +185,7 @@ void PartitionConsumer::FollowFeed() {
 
 void PartitionConsumer::Store() {
   if (!unstored_.has_value() || std::exchange(is_storing_, true)) return;
-  stored_.Store(storer_, *std::exchange(unstored_, std::nullopt))
+  stored_.Store(storer_, *std::exchange(unstored_, std::nullopt), unstored_base_)
       .Start([this](const grpc::Status& status) {
         is_storing_ = false;
         context_.wake();
@@ -205,16 +212,20 @@ void PartitionConsumer::Report() {
   backoff_.until = now + backoff_.pause;
 }
 
+size_t PartitionConsumer::UnansweredBytes() const {
+  size_t bytes = 0;
+  for (const Unanswered& batch : unanswered_) bytes += batch.bytes;
+  return bytes;
+}
+
 bool PartitionConsumer::WantsBatch() const {
   if (!feed_.has_value() || is_stopped_ || is_storing_) return false;
   if (unanswered_.empty()) return true;
   if (StoreIntervalOf(context_.first) == Duration::zero()) return false;
   // Small batches in advance would only delay the larger ones that arrive meanwhile.
-  size_t bytes = 0;
-  for (const Unanswered& batch : unanswered_) bytes += batch.bytes;
   const bool is_full = feed_->records() >= limit_ || feed_->has_backlog();
   return is_full && unanswered_.size() < std::min(kAheadBatchesMax, static_cast<size_t>(limit_)) &&
-         bytes < kAheadBytesMax;
+         UnansweredBytes() < kAheadBytesMax;
 }
 
 size_t PartitionConsumer::NextBytes() const {
@@ -225,7 +236,7 @@ size_t PartitionConsumer::NextBytes() const {
 
 void PartitionConsumer::AddBatch(std::string* response) {
   const FeedBatch cut = feed_->Take(limit_);
-  const Ack ack{context_.resume.group_id, grant_, cut.first_offset, cut.next};
+  const Ack ack{context_.resume.group_id, grant_, cut.first_offset, cut.next, stored_.offset()};
   unanswered_.push_back({ack, cut.records, cut.wire.size(), context_.Now()});
   v1::ConsumeResponse::Batch batch;
   batch.set_next_offset(cut.next.offset);
@@ -235,6 +246,9 @@ void PartitionConsumer::AddBatch(std::string* response) {
   batch.set_leader_epoch(grant_.leader_epoch);
   batch.set_token(grant_.token);
   batch.set_topic_id(cut.next.topic_id);
+  batch.set_group_id(ack.group_id);
+  batch.set_producer_id(grant_.producer_id);
+  batch.set_producer_epoch(grant_.producer_epoch);
   const std::string rest = batch.SerializeAsString();
   wire::AddBytesPrefix(v1::ConsumeResponse::kBatchesFieldNumber, cut.wire.size() + rest.size(),
                        response);

@@ -55,8 +55,8 @@ class PartitionConsumer {
   // A batch of an earlier stream that has no stored answer.
   void Adopt(const Ack& batch);
   // These three ignore a batch that has its answer.
-  void OnAck(const Ack& batch);
-  void OnFailed(const Ack& batch, const std::string& message);
+  void OnAck(const Ack& batch, std::optional<Duration> handler_time);
+  void OnFailed(const Ack& batch, const v1::ConsumeRequest::Failure& failure);
   void OnReturned(const Ack& batch);
   void OnRevoked();
   // Reads no further, unless it has stopped already. An error is a problem.
@@ -77,6 +77,7 @@ class PartitionConsumer {
   int64_t records_max() const;
   // About the size of the next batch. Needs a record.
   size_t NextBytes() const;
+  size_t UnansweredBytes() const;
   size_t unanswered() const { return unanswered_.size(); }
   const ConsumerGrant& grant() const { return grant_; }
   Origin origin() const { return origin_; }
@@ -126,6 +127,8 @@ class PartitionConsumer {
   MonoTime answered_at_;
 
   std::optional<GroupPosition> unstored_;
+  // Only for an ack of an earlier stream, whose member may have been away during a rewind.
+  std::optional<int64_t> unstored_base_;
   MonoTime store_due_;
   bool is_storing_ = false;
   bool has_handled_ = false;

@@ -131,8 +131,9 @@ void RecordFeed::OnReset(const v1::TailResponse::Reset& reset) {
   const int64_t end = reset.snapshot().end_offset();
   if (position_.has_value()) {
     return Stop(RecordsMissing(
-        reset.has_snapshot() ? absl::StrCat("a snapshot stands for the records below offset ", end)
-                             : absl::StrCat("it continues at offset ", reset.start_offset())));
+        reset.has_snapshot()
+            ? absl::StrCat("a snapshot stands for the records below offset ", end)
+            : absl::StrCat("the records below offset ", reset.start_offset(), " were removed")));
   }
   if (!reset.has_snapshot()) return;
   snapshot_end_ = end;

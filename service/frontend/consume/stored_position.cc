@@ -86,16 +86,17 @@ Task<grpc::Status> StoredPosition::CheckAgainstLog(InnerClient& client, GroupPos
   const auto& end = offsets.topics(0).partitions(0);
   // A Tail would wait for that offset, and skip the records that arrive until then.
   if (position.offset > end.latest_offset()) {
-    co_return RecordsMissing(absl::StrCat("it ends at offset ", end.latest_offset()));
+    co_return RecordsMissing(absl::StrCat("the log ends at offset ", end.latest_offset()));
   }
   // The position is from another history. A follower would wait for that epoch permanently.
   if (end.leader_epoch() > 0 && position.last_epoch > end.leader_epoch()) {
-    co_return RecordsMissing(absl::StrCat("it has only reached epoch ", end.leader_epoch()));
+    co_return RecordsMissing(absl::StrCat("the log has only reached epoch ", end.leader_epoch()));
   }
   co_return status;
 }
 
-Task<grpc::Status> StoredPosition::Store(InnerClient& client, GroupPosition position) {
+Task<grpc::Status> StoredPosition::Store(InnerClient& client, GroupPosition position,
+                                         std::optional<int64_t> base_offset) {
   for (bool reads = !version_.has_value();; reads = true) {
     if (reads) {
       if (const grpc::Status read = co_await Read(client); !read.ok()) co_return read;
@@ -104,6 +105,8 @@ Task<grpc::Status> StoredPosition::Store(InnerClient& client, GroupPosition posi
         !Planted(Plant::kAckIgnoresPosition)) {
       co_return grpc::Status::OK;
     }
+    if (base_offset.has_value() && (version_->empty() || offset() < *base_offset))
+      co_return grpc::Status::OK;
     auto txn = AboutGroup<v1::TxnRequest>();
     v1::TxnRequest::Condition& unchanged = *txn.add_conditions();
     unchanged.set_key(context_.first.topic());

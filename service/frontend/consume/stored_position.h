@@ -34,9 +34,13 @@ class StoredPosition {
 
   // Fails unless the log has reached the position.
   Task<Loaded> Load(InnerClient& client);
-  // CONDITION_FAILED means that the grant has ended.
-  Task<grpc::Status> Store(InnerClient& client, GroupPosition position);
+  // Writes nothing if the position has been moved below `base_offset`, or deleted, because that is
+  // a rewind. CONDITION_FAILED means that the grant has ended.
+  Task<grpc::Status> Store(InnerClient& client, GroupPosition position,
+                           std::optional<int64_t> base_offset);
 
+  // As last seen.
+  int64_t offset() const { return position_.value_or(GroupPosition()).offset; }
   const Obstacle& obstacle() const { return obstacle_; }
 
  private:

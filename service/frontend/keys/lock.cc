@@ -163,7 +163,7 @@ class LockStep {
   bool Hurries() const { return WaitLeft() <= kHurryTime; }
 
   std::string ValueOf(int64_t draw) const {
-    return absl::StrCat(HexOf(ticket_.mark), HexOf(draw), ".", SafeInShells(request_.holder()));
+    return absl::StrCat(HexOf(ticket_.mark), HexOf(draw), "-", SafeInShells(request_.holder()));
   }
 
   // Takes the value for the caller's, if an earlier call with its nonce has written it.

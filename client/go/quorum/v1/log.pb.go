@@ -1575,6 +1575,11 @@ type ConsumeRequest struct {
 	// partitions concurrently. Without `store_interval`, a partition gets its next batch only when
 	// the position behind the last one is stored.
 	Window uint32 `protobuf:"varint,8,opt,name=window,proto3" json:"window,omitempty"`
+	// No batch is sent while those without an answer have so many bytes. 0: no such limit.
+	WindowBytes uint32 `protobuf:"varint,21,opt,name=window_bytes,json=windowBytes,proto3" json:"window_bytes,omitempty"`
+	// The time after which the client kills a handler at a stop. If it is shorter than `timeout`, it
+	// replaces that in the rule of `max_records`.
+	BatchTimeMax *durationpb.Duration `protobuf:"bytes,22,opt,name=batch_time_max,json=batchTimeMax,proto3" json:"batch_time_max,omitempty"`
 	// Store each partition's position only so often, instead of after each batch. Within `window`, a
 	// partition with a backlog then gets up to 16 batches or 2 MiB in advance. Handle them in order.
 	// A crash repeats these, and the batches of one interval.
@@ -1595,6 +1600,9 @@ type ConsumeRequest struct {
 	// ack is safe to repeat, also on a later stream. So a first request repeats the last ack of each
 	// partition, because the earlier node may not have stored it.
 	Acks []string `protobuf:"bytes,14,rep,name=acks,proto3" json:"acks,omitempty"`
+	// Empty, or for each entry of `acks` the time that its handler has taken. A client whose batches
+	// wait for a free handler sends it, so that the wait does not shrink them.
+	HandlerTimes []*durationpb.Duration `protobuf:"bytes,23,rep,name=handler_times,json=handlerTimes,proto3" json:"handler_times,omitempty"`
 	// The `ack` of each batch that has arrived and has no answer yet. A first request must name them
 	// all, or the node sends their records again. Later, any request proves that the client lives.
 	Running []string `protobuf:"bytes,15,rep,name=running,proto3" json:"running,omitempty"`
@@ -1720,6 +1728,20 @@ func (x *ConsumeRequest) GetWindow() uint32 {
 	return 0
 }
 
+func (x *ConsumeRequest) GetWindowBytes() uint32 {
+	if x != nil {
+		return x.WindowBytes
+	}
+	return 0
+}
+
+func (x *ConsumeRequest) GetBatchTimeMax() *durationpb.Duration {
+	if x != nil {
+		return x.BatchTimeMax
+	}
+	return nil
+}
+
 func (x *ConsumeRequest) GetStoreInterval() *durationpb.Duration {
 	if x != nil {
 		return x.StoreInterval
@@ -1758,6 +1780,13 @@ func (x *ConsumeRequest) GetClusterId() string {
 func (x *ConsumeRequest) GetAcks() []string {
 	if x != nil {
 		return x.Acks
+	}
+	return nil
+}
+
+func (x *ConsumeRequest) GetHandlerTimes() []*durationpb.Duration {
+	if x != nil {
+		return x.HandlerTimes
 	}
 	return nil
 }
@@ -4249,7 +4278,9 @@ type ConsumeRequest_Failure struct {
 	// The batch's `ack`.
 	Ack string `protobuf:"bytes,1,opt,name=ack,proto3" json:"ack,omitempty"`
 	// The handler's error, for the text of the `problem`, which keeps 1 KiB of it. May be empty.
-	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// True: the records are not at fault, so the `problem` suggests no skip.
+	Blameless     bool `protobuf:"varint,3,opt,name=blameless,proto3" json:"blameless,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4298,6 +4329,13 @@ func (x *ConsumeRequest_Failure) GetMessage() string {
 	return ""
 }
 
+func (x *ConsumeRequest_Failure) GetBlameless() bool {
+	if x != nil {
+		return x.Blameless
+	}
+	return false
+}
+
 // Consecutive records of one partition; at least one.
 type ConsumeResponse_Batch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4319,7 +4357,13 @@ type ConsumeResponse_Batch struct {
 	// The second part of the fencing token.
 	Token *int64 `protobuf:"varint,8,opt,name=token,proto3,oneof" json:"token,omitempty"`
 	// The id of the topic that is read.
-	TopicId       *uint64 `protobuf:"varint,9,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	TopicId *uint64 `protobuf:"varint,9,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`
+	// The id of the group's topic. Tokens and producers are valid only together with it.
+	GroupId *uint64 `protobuf:"varint,10,opt,name=group_id,json=groupId,proto3,oneof" json:"group_id,omitempty"`
+	// The grant's producer. With it, a Txn in the group's partition can have `if_owner`.
+	ProducerId *int64 `protobuf:"varint,11,opt,name=producer_id,json=producerId,proto3,oneof" json:"producer_id,omitempty"`
+	// The epoch of that producer.
+	ProducerEpoch *int32 `protobuf:"varint,12,opt,name=producer_epoch,json=producerEpoch,proto3,oneof" json:"producer_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4413,6 +4457,27 @@ func (x *ConsumeResponse_Batch) GetToken() int64 {
 func (x *ConsumeResponse_Batch) GetTopicId() uint64 {
 	if x != nil && x.TopicId != nil {
 		return *x.TopicId
+	}
+	return 0
+}
+
+func (x *ConsumeResponse_Batch) GetGroupId() uint64 {
+	if x != nil && x.GroupId != nil {
+		return *x.GroupId
+	}
+	return 0
+}
+
+func (x *ConsumeResponse_Batch) GetProducerId() int64 {
+	if x != nil && x.ProducerId != nil {
+		return *x.ProducerId
+	}
+	return 0
+}
+
+func (x *ConsumeResponse_Batch) GetProducerEpoch() int32 {
+	if x != nil && x.ProducerEpoch != nil {
+		return *x.ProducerEpoch
 	}
 	return 0
 }
@@ -5283,7 +5348,7 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"_partition\x1a)\n" +
 	"\bProgress\x12\x1d\n" +
 	"\n" +
-	"open_tails\x18\x01 \x01(\rR\topenTails\"\xaf\x05\n" +
+	"open_tails\x18\x01 \x01(\rR\topenTails\"\xf1\x06\n" +
 	"\x0eConsumeRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x16\n" +
@@ -5293,7 +5358,9 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\ftimestamp_ms\x18\x06 \x01(\x03H\x00R\vtimestampMs\x12\x1f\n" +
 	"\vmax_records\x18\a \x01(\rR\n" +
 	"maxRecords\x12\x16\n" +
-	"\x06window\x18\b \x01(\rR\x06window\x12@\n" +
+	"\x06window\x18\b \x01(\rR\x06window\x12!\n" +
+	"\fwindow_bytes\x18\x15 \x01(\rR\vwindowBytes\x12?\n" +
+	"\x0ebatch_time_max\x18\x16 \x01(\v2\x19.google.protobuf.DurationR\fbatchTimeMax\x12@\n" +
 	"\x0estore_interval\x18\t \x01(\v2\x19.google.protobuf.DurationR\rstoreInterval\x12\x17\n" +
 	"\aas_text\x18\n" +
 	" \x01(\bR\x06asText\x12\x1b\n" +
@@ -5301,17 +5368,20 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\fresume_token\x18\f \x01(\tR\vresumeToken\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\r \x01(\tR\tclusterId\x12\x12\n" +
-	"\x04acks\x18\x0e \x03(\tR\x04acks\x12\x18\n" +
+	"\x04acks\x18\x0e \x03(\tR\x04acks\x12>\n" +
+	"\rhandler_times\x18\x17 \x03(\v2\x19.google.protobuf.DurationR\fhandlerTimes\x12\x18\n" +
 	"\arunning\x18\x0f \x03(\tR\arunning\x129\n" +
 	"\x06failed\x18\x10 \x03(\v2!.quorum.v1.ConsumeRequest.FailureR\x06failed\x12\x1a\n" +
 	"\breturned\x18\x11 \x03(\tR\breturned\x12\x14\n" +
 	"\x05leave\x18\x12 \x01(\bR\x05leave\x12\x16\n" +
 	"\x06number\x18\x13 \x01(\x04R\x06number\x12\x16\n" +
-	"\x06leased\x18\x14 \x01(\bR\x06leased\x1a5\n" +
+	"\x06leased\x18\x14 \x01(\bR\x06leased\x1aS\n" +
 	"\aFailure\x12\x10\n" +
 	"\x03ack\x18\x01 \x01(\tR\x03ack\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessageB\a\n" +
-	"\x05start\"\x91\t\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1c\n" +
+	"\tblameless\x18\x03 \x01(\bR\tblamelessB\a\n" +
+	"\x05start\"\xb3\n" +
+	"\n" +
 	"\x0fConsumeResponse\x12:\n" +
 	"\abatches\x18\x01 \x03(\v2 .quorum.v1.ConsumeResponse.BatchR\abatches\x126\n" +
 	"\x05lease\x18\x02 \x01(\v2 .quorum.v1.ConsumeResponse.LeaseR\x05lease\x12:\n" +
@@ -5320,7 +5390,7 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\bproblems\x18\x05 \x03(\v2\".quorum.v1.ConsumeResponse.ProblemR\bproblems\x12\x1a\n" +
 	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x12!\n" +
 	"\fresume_token\x18\a \x01(\tR\vresumeToken\x123\n" +
-	"\atimeout\x18\b \x01(\v2\x19.google.protobuf.DurationR\atimeout\x1a\xc3\x03\n" +
+	"\atimeout\x18\b \x01(\v2\x19.google.protobuf.DurationR\atimeout\x1a\xe5\x04\n" +
 	"\x05Batch\x12=\n" +
 	"\x0erecord_batches\x18\x01 \x03(\v2\x16.quorum.v1.RecordBatchR\rrecordBatches\x12$\n" +
 	"\vnext_offset\x18\x02 \x01(\x03H\x00R\n" +
@@ -5331,14 +5401,22 @@ const file_quorum_v1_log_proto_rawDesc = "" +
 	"\x03ack\x18\x06 \x01(\tR\x03ack\x12&\n" +
 	"\fleader_epoch\x18\a \x01(\x03H\x03R\vleaderEpoch\x88\x01\x01\x12\x19\n" +
 	"\x05token\x18\b \x01(\x03H\x04R\x05token\x88\x01\x01\x12\x1e\n" +
-	"\btopic_id\x18\t \x01(\x04H\x05R\atopicId\x88\x01\x01B\x0e\n" +
+	"\btopic_id\x18\t \x01(\x04H\x05R\atopicId\x88\x01\x01\x12\x1e\n" +
+	"\bgroup_id\x18\n" +
+	" \x01(\x04H\x06R\agroupId\x88\x01\x01\x12$\n" +
+	"\vproducer_id\x18\v \x01(\x03H\aR\n" +
+	"producerId\x88\x01\x01\x12*\n" +
+	"\x0eproducer_epoch\x18\f \x01(\x05H\bR\rproducerEpoch\x88\x01\x01B\x0e\n" +
 	"\f_next_offsetB\x11\n" +
 	"\x0f_high_watermarkB\f\n" +
 	"\n" +
 	"_partitionB\x0f\n" +
 	"\r_leader_epochB\b\n" +
 	"\x06_tokenB\v\n" +
-	"\t_topic_id\x1aW\n" +
+	"\t_topic_idB\v\n" +
+	"\t_group_idB\x0e\n" +
+	"\f_producer_idB\x11\n" +
+	"\x0f_producer_epoch\x1aW\n" +
 	"\x05Lease\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x126\n" +
 	"\tvalid_for\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bvalidFor\x1a]\n" +
@@ -5672,81 +5750,83 @@ var file_quorum_v1_log_proto_depIdxs = []int32{
 	48, // 16: quorum.v1.TailManyRequest.progress_interval:type_name -> google.protobuf.Duration
 	36, // 17: quorum.v1.TailManyResponse.entries:type_name -> quorum.v1.TailManyResponse.Entry
 	37, // 18: quorum.v1.TailManyResponse.progress:type_name -> quorum.v1.TailManyResponse.Progress
-	48, // 19: quorum.v1.ConsumeRequest.store_interval:type_name -> google.protobuf.Duration
-	38, // 20: quorum.v1.ConsumeRequest.failed:type_name -> quorum.v1.ConsumeRequest.Failure
-	39, // 21: quorum.v1.ConsumeResponse.batches:type_name -> quorum.v1.ConsumeResponse.Batch
-	40, // 22: quorum.v1.ConsumeResponse.lease:type_name -> quorum.v1.ConsumeResponse.Lease
-	41, // 23: quorum.v1.ConsumeResponse.revoked:type_name -> quorum.v1.ConsumeResponse.Grant
-	41, // 24: quorum.v1.ConsumeResponse.lost:type_name -> quorum.v1.ConsumeResponse.Grant
-	42, // 25: quorum.v1.ConsumeResponse.problems:type_name -> quorum.v1.ConsumeResponse.Problem
-	48, // 26: quorum.v1.ConsumeResponse.timeout:type_name -> google.protobuf.Duration
-	48, // 27: quorum.v1.ReadRequest.timeout:type_name -> google.protobuf.Duration
-	49, // 28: quorum.v1.ReadResponse.batches:type_name -> quorum.v1.RecordBatch
-	2,  // 29: quorum.v1.ReadResponse.text_records:type_name -> quorum.v1.TextRecord
-	48, // 30: quorum.v1.ReadResponse.as_of:type_name -> google.protobuf.Duration
-	32, // 31: quorum.v1.ReadResponse.snapshot_begin:type_name -> quorum.v1.TailResponse.Reset
-	48, // 32: quorum.v1.GetRequest.timeout:type_name -> google.protobuf.Duration
-	2,  // 33: quorum.v1.GetResponse.record:type_name -> quorum.v1.TextRecord
-	43, // 34: quorum.v1.ListOffsetsRequest.topics:type_name -> quorum.v1.ListOffsetsRequest.Topic
-	44, // 35: quorum.v1.ListOffsetsResponse.topics:type_name -> quorum.v1.ListOffsetsResponse.Topic
-	48, // 36: quorum.v1.InitProducerRequest.timeout:type_name -> google.protobuf.Duration
-	48, // 37: quorum.v1.InitProducerResponse.expiry:type_name -> google.protobuf.Duration
-	46, // 38: quorum.v1.UploadSnapshotRequest.header:type_name -> quorum.v1.UploadSnapshotRequest.Header
-	25, // 39: quorum.v1.AppendBatchRequest.Topic.partitions:type_name -> quorum.v1.AppendBatchRequest.Partition
-	47, // 40: quorum.v1.AppendBatchRequest.Partition.records:type_name -> quorum.v1.Record
-	1,  // 41: quorum.v1.AppendBatchRequest.Partition.producer:type_name -> quorum.v1.ProducerStamp
-	2,  // 42: quorum.v1.AppendBatchRequest.Partition.text_records:type_name -> quorum.v1.TextRecord
-	27, // 43: quorum.v1.AppendBatchResponse.Topic.partitions:type_name -> quorum.v1.AppendBatchResponse.Partition
-	28, // 44: quorum.v1.AppendBatchResponse.Partition.committed:type_name -> quorum.v1.AppendBatchResponse.Committed
-	50, // 45: quorum.v1.AppendBatchResponse.Partition.refused:type_name -> google.rpc.Status
-	50, // 46: quorum.v1.AppendBatchResponse.Partition.unknown:type_name -> google.rpc.Status
-	49, // 47: quorum.v1.TailResponse.Records.batches:type_name -> quorum.v1.RecordBatch
-	2,  // 48: quorum.v1.TailResponse.TextRecords.records:type_name -> quorum.v1.TextRecord
-	51, // 49: quorum.v1.TailResponse.Progress.stalled:type_name -> google.rpc.ErrorInfo
-	48, // 50: quorum.v1.TailResponse.Progress.as_of:type_name -> google.protobuf.Duration
-	52, // 51: quorum.v1.TailResponse.Reset.snapshot:type_name -> quorum.v1.SnapshotId
-	0,  // 52: quorum.v1.TailResponse.Reset.kind:type_name -> quorum.v1.SnapshotKind
-	8,  // 53: quorum.v1.TailManyRequest.Add.tail:type_name -> quorum.v1.TailRequest
-	9,  // 54: quorum.v1.TailManyResponse.Entry.response:type_name -> quorum.v1.TailResponse
-	50, // 55: quorum.v1.TailManyResponse.Entry.end:type_name -> google.rpc.Status
-	49, // 56: quorum.v1.ConsumeResponse.Batch.record_batches:type_name -> quorum.v1.RecordBatch
-	2,  // 57: quorum.v1.ConsumeResponse.Batch.text_records:type_name -> quorum.v1.TextRecord
-	48, // 58: quorum.v1.ConsumeResponse.Lease.valid_for:type_name -> google.protobuf.Duration
-	50, // 59: quorum.v1.ConsumeResponse.Problem.status:type_name -> google.rpc.Status
-	50, // 60: quorum.v1.ListOffsetsResponse.Topic.error:type_name -> google.rpc.Status
-	45, // 61: quorum.v1.ListOffsetsResponse.Topic.partitions:type_name -> quorum.v1.ListOffsetsResponse.Partition
-	50, // 62: quorum.v1.ListOffsetsResponse.Partition.error:type_name -> google.rpc.Status
-	48, // 63: quorum.v1.ListOffsetsResponse.Partition.as_of:type_name -> google.protobuf.Duration
-	53, // 64: quorum.v1.ListOffsetsResponse.Partition.complete_since:type_name -> google.protobuf.Timestamp
-	1,  // 65: quorum.v1.UploadSnapshotRequest.Header.producer:type_name -> quorum.v1.ProducerStamp
-	48, // 66: quorum.v1.UploadSnapshotRequest.Header.timeout:type_name -> google.protobuf.Duration
-	4,  // 67: quorum.v1.LogService.Append:input_type -> quorum.v1.AppendRequest
-	6,  // 68: quorum.v1.LogService.AppendBatch:input_type -> quorum.v1.AppendBatchRequest
-	6,  // 69: quorum.v1.LogService.AppendStream:input_type -> quorum.v1.AppendBatchRequest
-	8,  // 70: quorum.v1.LogService.Tail:input_type -> quorum.v1.TailRequest
-	10, // 71: quorum.v1.LogService.TailMany:input_type -> quorum.v1.TailManyRequest
-	12, // 72: quorum.v1.LogService.Consume:input_type -> quorum.v1.ConsumeRequest
-	14, // 73: quorum.v1.LogService.Read:input_type -> quorum.v1.ReadRequest
-	16, // 74: quorum.v1.LogService.Get:input_type -> quorum.v1.GetRequest
-	18, // 75: quorum.v1.LogService.ListOffsets:input_type -> quorum.v1.ListOffsetsRequest
-	20, // 76: quorum.v1.LogService.InitProducer:input_type -> quorum.v1.InitProducerRequest
-	22, // 77: quorum.v1.LogService.UploadSnapshot:input_type -> quorum.v1.UploadSnapshotRequest
-	5,  // 78: quorum.v1.LogService.Append:output_type -> quorum.v1.AppendResponse
-	7,  // 79: quorum.v1.LogService.AppendBatch:output_type -> quorum.v1.AppendBatchResponse
-	7,  // 80: quorum.v1.LogService.AppendStream:output_type -> quorum.v1.AppendBatchResponse
-	9,  // 81: quorum.v1.LogService.Tail:output_type -> quorum.v1.TailResponse
-	11, // 82: quorum.v1.LogService.TailMany:output_type -> quorum.v1.TailManyResponse
-	13, // 83: quorum.v1.LogService.Consume:output_type -> quorum.v1.ConsumeResponse
-	15, // 84: quorum.v1.LogService.Read:output_type -> quorum.v1.ReadResponse
-	17, // 85: quorum.v1.LogService.Get:output_type -> quorum.v1.GetResponse
-	19, // 86: quorum.v1.LogService.ListOffsets:output_type -> quorum.v1.ListOffsetsResponse
-	21, // 87: quorum.v1.LogService.InitProducer:output_type -> quorum.v1.InitProducerResponse
-	23, // 88: quorum.v1.LogService.UploadSnapshot:output_type -> quorum.v1.UploadSnapshotResponse
-	78, // [78:89] is the sub-list for method output_type
-	67, // [67:78] is the sub-list for method input_type
-	67, // [67:67] is the sub-list for extension type_name
-	67, // [67:67] is the sub-list for extension extendee
-	0,  // [0:67] is the sub-list for field type_name
+	48, // 19: quorum.v1.ConsumeRequest.batch_time_max:type_name -> google.protobuf.Duration
+	48, // 20: quorum.v1.ConsumeRequest.store_interval:type_name -> google.protobuf.Duration
+	48, // 21: quorum.v1.ConsumeRequest.handler_times:type_name -> google.protobuf.Duration
+	38, // 22: quorum.v1.ConsumeRequest.failed:type_name -> quorum.v1.ConsumeRequest.Failure
+	39, // 23: quorum.v1.ConsumeResponse.batches:type_name -> quorum.v1.ConsumeResponse.Batch
+	40, // 24: quorum.v1.ConsumeResponse.lease:type_name -> quorum.v1.ConsumeResponse.Lease
+	41, // 25: quorum.v1.ConsumeResponse.revoked:type_name -> quorum.v1.ConsumeResponse.Grant
+	41, // 26: quorum.v1.ConsumeResponse.lost:type_name -> quorum.v1.ConsumeResponse.Grant
+	42, // 27: quorum.v1.ConsumeResponse.problems:type_name -> quorum.v1.ConsumeResponse.Problem
+	48, // 28: quorum.v1.ConsumeResponse.timeout:type_name -> google.protobuf.Duration
+	48, // 29: quorum.v1.ReadRequest.timeout:type_name -> google.protobuf.Duration
+	49, // 30: quorum.v1.ReadResponse.batches:type_name -> quorum.v1.RecordBatch
+	2,  // 31: quorum.v1.ReadResponse.text_records:type_name -> quorum.v1.TextRecord
+	48, // 32: quorum.v1.ReadResponse.as_of:type_name -> google.protobuf.Duration
+	32, // 33: quorum.v1.ReadResponse.snapshot_begin:type_name -> quorum.v1.TailResponse.Reset
+	48, // 34: quorum.v1.GetRequest.timeout:type_name -> google.protobuf.Duration
+	2,  // 35: quorum.v1.GetResponse.record:type_name -> quorum.v1.TextRecord
+	43, // 36: quorum.v1.ListOffsetsRequest.topics:type_name -> quorum.v1.ListOffsetsRequest.Topic
+	44, // 37: quorum.v1.ListOffsetsResponse.topics:type_name -> quorum.v1.ListOffsetsResponse.Topic
+	48, // 38: quorum.v1.InitProducerRequest.timeout:type_name -> google.protobuf.Duration
+	48, // 39: quorum.v1.InitProducerResponse.expiry:type_name -> google.protobuf.Duration
+	46, // 40: quorum.v1.UploadSnapshotRequest.header:type_name -> quorum.v1.UploadSnapshotRequest.Header
+	25, // 41: quorum.v1.AppendBatchRequest.Topic.partitions:type_name -> quorum.v1.AppendBatchRequest.Partition
+	47, // 42: quorum.v1.AppendBatchRequest.Partition.records:type_name -> quorum.v1.Record
+	1,  // 43: quorum.v1.AppendBatchRequest.Partition.producer:type_name -> quorum.v1.ProducerStamp
+	2,  // 44: quorum.v1.AppendBatchRequest.Partition.text_records:type_name -> quorum.v1.TextRecord
+	27, // 45: quorum.v1.AppendBatchResponse.Topic.partitions:type_name -> quorum.v1.AppendBatchResponse.Partition
+	28, // 46: quorum.v1.AppendBatchResponse.Partition.committed:type_name -> quorum.v1.AppendBatchResponse.Committed
+	50, // 47: quorum.v1.AppendBatchResponse.Partition.refused:type_name -> google.rpc.Status
+	50, // 48: quorum.v1.AppendBatchResponse.Partition.unknown:type_name -> google.rpc.Status
+	49, // 49: quorum.v1.TailResponse.Records.batches:type_name -> quorum.v1.RecordBatch
+	2,  // 50: quorum.v1.TailResponse.TextRecords.records:type_name -> quorum.v1.TextRecord
+	51, // 51: quorum.v1.TailResponse.Progress.stalled:type_name -> google.rpc.ErrorInfo
+	48, // 52: quorum.v1.TailResponse.Progress.as_of:type_name -> google.protobuf.Duration
+	52, // 53: quorum.v1.TailResponse.Reset.snapshot:type_name -> quorum.v1.SnapshotId
+	0,  // 54: quorum.v1.TailResponse.Reset.kind:type_name -> quorum.v1.SnapshotKind
+	8,  // 55: quorum.v1.TailManyRequest.Add.tail:type_name -> quorum.v1.TailRequest
+	9,  // 56: quorum.v1.TailManyResponse.Entry.response:type_name -> quorum.v1.TailResponse
+	50, // 57: quorum.v1.TailManyResponse.Entry.end:type_name -> google.rpc.Status
+	49, // 58: quorum.v1.ConsumeResponse.Batch.record_batches:type_name -> quorum.v1.RecordBatch
+	2,  // 59: quorum.v1.ConsumeResponse.Batch.text_records:type_name -> quorum.v1.TextRecord
+	48, // 60: quorum.v1.ConsumeResponse.Lease.valid_for:type_name -> google.protobuf.Duration
+	50, // 61: quorum.v1.ConsumeResponse.Problem.status:type_name -> google.rpc.Status
+	50, // 62: quorum.v1.ListOffsetsResponse.Topic.error:type_name -> google.rpc.Status
+	45, // 63: quorum.v1.ListOffsetsResponse.Topic.partitions:type_name -> quorum.v1.ListOffsetsResponse.Partition
+	50, // 64: quorum.v1.ListOffsetsResponse.Partition.error:type_name -> google.rpc.Status
+	48, // 65: quorum.v1.ListOffsetsResponse.Partition.as_of:type_name -> google.protobuf.Duration
+	53, // 66: quorum.v1.ListOffsetsResponse.Partition.complete_since:type_name -> google.protobuf.Timestamp
+	1,  // 67: quorum.v1.UploadSnapshotRequest.Header.producer:type_name -> quorum.v1.ProducerStamp
+	48, // 68: quorum.v1.UploadSnapshotRequest.Header.timeout:type_name -> google.protobuf.Duration
+	4,  // 69: quorum.v1.LogService.Append:input_type -> quorum.v1.AppendRequest
+	6,  // 70: quorum.v1.LogService.AppendBatch:input_type -> quorum.v1.AppendBatchRequest
+	6,  // 71: quorum.v1.LogService.AppendStream:input_type -> quorum.v1.AppendBatchRequest
+	8,  // 72: quorum.v1.LogService.Tail:input_type -> quorum.v1.TailRequest
+	10, // 73: quorum.v1.LogService.TailMany:input_type -> quorum.v1.TailManyRequest
+	12, // 74: quorum.v1.LogService.Consume:input_type -> quorum.v1.ConsumeRequest
+	14, // 75: quorum.v1.LogService.Read:input_type -> quorum.v1.ReadRequest
+	16, // 76: quorum.v1.LogService.Get:input_type -> quorum.v1.GetRequest
+	18, // 77: quorum.v1.LogService.ListOffsets:input_type -> quorum.v1.ListOffsetsRequest
+	20, // 78: quorum.v1.LogService.InitProducer:input_type -> quorum.v1.InitProducerRequest
+	22, // 79: quorum.v1.LogService.UploadSnapshot:input_type -> quorum.v1.UploadSnapshotRequest
+	5,  // 80: quorum.v1.LogService.Append:output_type -> quorum.v1.AppendResponse
+	7,  // 81: quorum.v1.LogService.AppendBatch:output_type -> quorum.v1.AppendBatchResponse
+	7,  // 82: quorum.v1.LogService.AppendStream:output_type -> quorum.v1.AppendBatchResponse
+	9,  // 83: quorum.v1.LogService.Tail:output_type -> quorum.v1.TailResponse
+	11, // 84: quorum.v1.LogService.TailMany:output_type -> quorum.v1.TailManyResponse
+	13, // 85: quorum.v1.LogService.Consume:output_type -> quorum.v1.ConsumeResponse
+	15, // 86: quorum.v1.LogService.Read:output_type -> quorum.v1.ReadResponse
+	17, // 87: quorum.v1.LogService.Get:output_type -> quorum.v1.GetResponse
+	19, // 88: quorum.v1.LogService.ListOffsets:output_type -> quorum.v1.ListOffsetsResponse
+	21, // 89: quorum.v1.LogService.InitProducer:output_type -> quorum.v1.InitProducerResponse
+	23, // 90: quorum.v1.LogService.UploadSnapshot:output_type -> quorum.v1.UploadSnapshotResponse
+	80, // [80:91] is the sub-list for method output_type
+	69, // [69:80] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_quorum_v1_log_proto_init() }

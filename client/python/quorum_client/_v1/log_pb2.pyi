@@ -365,14 +365,16 @@ class TailManyResponse(_message.Message):
     def __init__(self, entries: _Optional[_Iterable[_Union[TailManyResponse.Entry, _Mapping]]] = ..., progress: _Optional[_Union[TailManyResponse.Progress, _Mapping]] = ...) -> None: ...
 
 class ConsumeRequest(_message.Message):
-    __slots__ = ("topic", "group", "member", "earliest", "latest", "timestamp_ms", "max_records", "window", "store_interval", "as_text", "until_end", "resume_token", "cluster_id", "acks", "running", "failed", "returned", "leave", "number", "leased")
+    __slots__ = ("topic", "group", "member", "earliest", "latest", "timestamp_ms", "max_records", "window", "window_bytes", "batch_time_max", "store_interval", "as_text", "until_end", "resume_token", "cluster_id", "acks", "handler_times", "running", "failed", "returned", "leave", "number", "leased")
     class Failure(_message.Message):
-        __slots__ = ("ack", "message")
+        __slots__ = ("ack", "message", "blameless")
         ACK_FIELD_NUMBER: _ClassVar[int]
         MESSAGE_FIELD_NUMBER: _ClassVar[int]
+        BLAMELESS_FIELD_NUMBER: _ClassVar[int]
         ack: str
         message: str
-        def __init__(self, ack: _Optional[str] = ..., message: _Optional[str] = ...) -> None: ...
+        blameless: bool
+        def __init__(self, ack: _Optional[str] = ..., message: _Optional[str] = ..., blameless: _Optional[bool] = ...) -> None: ...
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     GROUP_FIELD_NUMBER: _ClassVar[int]
     MEMBER_FIELD_NUMBER: _ClassVar[int]
@@ -381,12 +383,15 @@ class ConsumeRequest(_message.Message):
     TIMESTAMP_MS_FIELD_NUMBER: _ClassVar[int]
     MAX_RECORDS_FIELD_NUMBER: _ClassVar[int]
     WINDOW_FIELD_NUMBER: _ClassVar[int]
+    WINDOW_BYTES_FIELD_NUMBER: _ClassVar[int]
+    BATCH_TIME_MAX_FIELD_NUMBER: _ClassVar[int]
     STORE_INTERVAL_FIELD_NUMBER: _ClassVar[int]
     AS_TEXT_FIELD_NUMBER: _ClassVar[int]
     UNTIL_END_FIELD_NUMBER: _ClassVar[int]
     RESUME_TOKEN_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     ACKS_FIELD_NUMBER: _ClassVar[int]
+    HANDLER_TIMES_FIELD_NUMBER: _ClassVar[int]
     RUNNING_FIELD_NUMBER: _ClassVar[int]
     FAILED_FIELD_NUMBER: _ClassVar[int]
     RETURNED_FIELD_NUMBER: _ClassVar[int]
@@ -401,24 +406,27 @@ class ConsumeRequest(_message.Message):
     timestamp_ms: int
     max_records: int
     window: int
+    window_bytes: int
+    batch_time_max: _duration_pb2.Duration
     store_interval: _duration_pb2.Duration
     as_text: bool
     until_end: bool
     resume_token: str
     cluster_id: str
     acks: _containers.RepeatedScalarFieldContainer[str]
+    handler_times: _containers.RepeatedCompositeFieldContainer[_duration_pb2.Duration]
     running: _containers.RepeatedScalarFieldContainer[str]
     failed: _containers.RepeatedCompositeFieldContainer[ConsumeRequest.Failure]
     returned: _containers.RepeatedScalarFieldContainer[str]
     leave: bool
     number: int
     leased: bool
-    def __init__(self, topic: _Optional[str] = ..., group: _Optional[str] = ..., member: _Optional[str] = ..., earliest: _Optional[bool] = ..., latest: _Optional[bool] = ..., timestamp_ms: _Optional[int] = ..., max_records: _Optional[int] = ..., window: _Optional[int] = ..., store_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., as_text: _Optional[bool] = ..., until_end: _Optional[bool] = ..., resume_token: _Optional[str] = ..., cluster_id: _Optional[str] = ..., acks: _Optional[_Iterable[str]] = ..., running: _Optional[_Iterable[str]] = ..., failed: _Optional[_Iterable[_Union[ConsumeRequest.Failure, _Mapping]]] = ..., returned: _Optional[_Iterable[str]] = ..., leave: _Optional[bool] = ..., number: _Optional[int] = ..., leased: _Optional[bool] = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., group: _Optional[str] = ..., member: _Optional[str] = ..., earliest: _Optional[bool] = ..., latest: _Optional[bool] = ..., timestamp_ms: _Optional[int] = ..., max_records: _Optional[int] = ..., window: _Optional[int] = ..., window_bytes: _Optional[int] = ..., batch_time_max: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., store_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., as_text: _Optional[bool] = ..., until_end: _Optional[bool] = ..., resume_token: _Optional[str] = ..., cluster_id: _Optional[str] = ..., acks: _Optional[_Iterable[str]] = ..., handler_times: _Optional[_Iterable[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]]] = ..., running: _Optional[_Iterable[str]] = ..., failed: _Optional[_Iterable[_Union[ConsumeRequest.Failure, _Mapping]]] = ..., returned: _Optional[_Iterable[str]] = ..., leave: _Optional[bool] = ..., number: _Optional[int] = ..., leased: _Optional[bool] = ...) -> None: ...
 
 class ConsumeResponse(_message.Message):
     __slots__ = ("batches", "lease", "revoked", "lost", "problems", "warnings", "resume_token", "timeout")
     class Batch(_message.Message):
-        __slots__ = ("record_batches", "next_offset", "high_watermark", "text_records", "partition", "ack", "leader_epoch", "token", "topic_id")
+        __slots__ = ("record_batches", "next_offset", "high_watermark", "text_records", "partition", "ack", "leader_epoch", "token", "topic_id", "group_id", "producer_id", "producer_epoch")
         RECORD_BATCHES_FIELD_NUMBER: _ClassVar[int]
         NEXT_OFFSET_FIELD_NUMBER: _ClassVar[int]
         HIGH_WATERMARK_FIELD_NUMBER: _ClassVar[int]
@@ -428,6 +436,9 @@ class ConsumeResponse(_message.Message):
         LEADER_EPOCH_FIELD_NUMBER: _ClassVar[int]
         TOKEN_FIELD_NUMBER: _ClassVar[int]
         TOPIC_ID_FIELD_NUMBER: _ClassVar[int]
+        GROUP_ID_FIELD_NUMBER: _ClassVar[int]
+        PRODUCER_ID_FIELD_NUMBER: _ClassVar[int]
+        PRODUCER_EPOCH_FIELD_NUMBER: _ClassVar[int]
         record_batches: _containers.RepeatedCompositeFieldContainer[_record_pb2.RecordBatch]
         next_offset: int
         high_watermark: int
@@ -437,7 +448,10 @@ class ConsumeResponse(_message.Message):
         leader_epoch: int
         token: int
         topic_id: int
-        def __init__(self, record_batches: _Optional[_Iterable[_Union[_record_pb2.RecordBatch, _Mapping]]] = ..., next_offset: _Optional[int] = ..., high_watermark: _Optional[int] = ..., text_records: _Optional[_Iterable[_Union[TextRecord, _Mapping]]] = ..., partition: _Optional[int] = ..., ack: _Optional[str] = ..., leader_epoch: _Optional[int] = ..., token: _Optional[int] = ..., topic_id: _Optional[int] = ...) -> None: ...
+        group_id: int
+        producer_id: int
+        producer_epoch: int
+        def __init__(self, record_batches: _Optional[_Iterable[_Union[_record_pb2.RecordBatch, _Mapping]]] = ..., next_offset: _Optional[int] = ..., high_watermark: _Optional[int] = ..., text_records: _Optional[_Iterable[_Union[TextRecord, _Mapping]]] = ..., partition: _Optional[int] = ..., ack: _Optional[str] = ..., leader_epoch: _Optional[int] = ..., token: _Optional[int] = ..., topic_id: _Optional[int] = ..., group_id: _Optional[int] = ..., producer_id: _Optional[int] = ..., producer_epoch: _Optional[int] = ...) -> None: ...
     class Lease(_message.Message):
         __slots__ = ("number", "valid_for")
         NUMBER_FIELD_NUMBER: _ClassVar[int]
