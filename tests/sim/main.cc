@@ -36,6 +36,7 @@ constexpr char kHelp[] = R"(Simulates clusters, one per seed, on one thread and 
   --from=S        the first one; 1 if not given
   --members       seeds with members of Lead: adds 10^18 to the first seed
   --keys          seeds with users of KeyService and leases: adds 2 * 10^18
+  --consumers     seeds with clients of Consume and Lock: adds 3 * 10^18
   --growth        seeds whose topics get more partitions and replicas: adds 5 * 10^17
   --jobs=N        that many processes share the seeds; 1 if not given
   --with=WORD     only seeds whose options contain the word, such as lost-majority or wipe
@@ -57,6 +58,7 @@ struct Flags {
   std::string with;
   bool members = false;
   bool keys = false;
+  bool consumers = false;
   bool growth = false;
   bool verbose = false;
   bool keep_going = false;
@@ -92,10 +94,12 @@ bool ParseFlag(absl::string_view argument, Flags* flags) {
     flags->with = std::string(argument.data(), argument.size());
     return FindSeed(1, flags->with).has_value() ||
            FindSeed(kFirstMemberSeed, flags->with).has_value() ||
-           FindSeed(kFirstKeySeed, flags->with).has_value();
+           FindSeed(kFirstKeySeed, flags->with).has_value() ||
+           FindSeed(kFirstConsumeSeed, flags->with).has_value();
   }
   if (argument == "--members") return flags->members = true;
   if (argument == "--keys") return flags->keys = true;
+  if (argument == "--consumers") return flags->consumers = true;
   if (argument == "--growth") return flags->growth = true;
   if (argument == "--verbose") return flags->verbose = true;
   if (argument == "--keep-going") return flags->keep_going = true;
@@ -158,10 +162,11 @@ int Main(int argc, char** argv) {
     std::cerr << "--hashes needs --jobs=1, because several processes print nothing\n";
     return 2;
   }
-  if (flags.keys && (flags.members || flags.growth)) {
-    std::cerr << "--keys excludes --members and --growth\n";
+  if (int{flags.keys} + int{flags.consumers} + int{flags.members || flags.growth} > 1) {
+    std::cerr << "--keys and --consumers exclude each other, --members and --growth\n";
     return 2;
   }
+  if (flags.consumers && flags.from < kFirstConsumeSeed) flags.from += kFirstConsumeSeed;
   if (flags.keys && flags.from < kFirstKeySeed) flags.from += kFirstKeySeed;
   if (flags.members && flags.from < kFirstMemberSeed) flags.from += kFirstMemberSeed;
   if (flags.growth && !DrawOptions(flags.from).grows()) flags.from += kFirstGrowthSeed;

@@ -37,7 +37,8 @@ topics::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world
     if (prng.Chance(500'000))
       policy.history_bytes = prng.Below(6 * options.snapshots.segment_bytes);
   }
-  if (options.lead.members > 0) {
+  const bool has_members = options.lead.members + options.consume.workers > 0;
+  if (has_members) {
     const lead::Settings& settings = options.lead.settings;
     constexpr std::chrono::milliseconds kMs(1);
     policy.lead = {static_cast<uint32_t>(settings.timeout / kMs),
@@ -45,7 +46,7 @@ topics::TopicConfig DrawTopicConfig(CleanupPolicy::Kind kind, const World& world
   }
   topics::TopicConfig config = topics::FormatTopicConfig(policy);
   // The controller would choose another grace than the one that this text omits.
-  if (options.lead.members > 0) config["lead.grace.ms"] = std::to_string(policy.lead.grace_ms);
+  if (has_members) config["lead.grace.ms"] = std::to_string(policy.lead.grace_ms);
   return config;
 }
 
@@ -53,6 +54,12 @@ Topics::Topics(World* world, const std::vector<std::unique_ptr<SimNode>>* nodes,
     : world_(*world), nodes_(*nodes), prng_(prng) {
   constexpr int kPartitionsMax = 4;
   int left = world_.options.topics.partitions;
+  if (world_.options.consume.workers > 0) {
+    Add(static_cast<uint32_t>(left));
+    Add(static_cast<uint32_t>(left + (prng_.Chance(100'000) ? 1 : 0)));
+    if (world_.options.consume.holders > 0) Add(1);
+    return;
+  }
   while (left > 0) {
     const int most = std::min(left, kPartitionsMax);
     const int partitions = world_.options.lead.members + world_.options.keys.users > 0
@@ -227,6 +234,13 @@ void Topics::Send(uint64_t id, SimNode& node) {
 }
 
 void Topics::DrawCleanup(controller::TopicCreation* creation) {
+  if (world_.options.consume.workers > 0) {
+    if (creation->name == kInputTopic) return;
+    creation->config = DrawTopicConfig(Kind::kCompact, world_, prng_);
+    if (creation->name != kLockTopic) return;
+    creation->config.insert({{"key.partitioner", "murmur2"}, {"key.leases", "true"}});
+    return;
+  }
   constexpr Kind kKinds[] = {Kind::kNone,    Kind::kDelete,   Kind::kDelete,
                              Kind::kDelete,  Kind::kCompact,  Kind::kCompact,
                              Kind::kCompact, Kind::kSnapshot, Kind::kSnapshot};

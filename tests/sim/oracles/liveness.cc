@@ -345,6 +345,10 @@ void SimCluster::CheckLiveness() {
   faults_->Heal();
   if (tailers_ != nullptr) tailers_->Heal();
   if (lead_workload_ != nullptr) lead_workload_->Heal();
+  if (consumers_ != nullptr) {
+    consumers_->Heal();
+    holders_->Heal();
+  }
   if (growers_ != nullptr) growers_->Stop();
   movers_->Stop();
   operator_->Stop();
@@ -359,6 +363,7 @@ void SimCluster::CheckLiveness() {
   DeleteLostTopics(limit);
   if (options_.voters.kills_leader) CheckElectionsAfterKill();
   if (key_users_ != nullptr) AwaitExpiries(limit);
+  if (consumers_ != nullptr) AwaitConsumers(limit);
   workload_->Stop();
   producers_->Stop();
   tables_->Stop();
@@ -373,6 +378,10 @@ void SimCluster::CheckLiveness() {
     RunUntil(limit + TransferTime() + std::chrono::seconds(15), "tails not at the end",
              [this] { return tailers_->WhatIsMissing(); });
     tailers_->Stop();
+  }
+  if (consumers_ != nullptr) {
+    return RunUntil(limit + options_.topics.deadline_max, "topics not settled",
+                    [this] { return topics_->WhatIsMissing(); });
   }
   if (key_users_ != nullptr) {
     return RunUntil(limit + TransferTime() + std::chrono::seconds(15), "watchers not at the end",
@@ -400,6 +409,22 @@ void SimCluster::CheckLiveness() {
   if (!failure_.over() && prng_.Chance(200'000)) CheckIsolation();
   if (!failure_.over() && options_.voters.moves()) CheckProofsInChange();
   if (!failure_.over() && !HasTrimmed()) ForceTrim();
+}
+
+void SimCluster::AwaitConsumers(Duration limit) {
+  const auto is_lost = [this](const char* name) {
+    const controller::Topic* topic = catalog_.catalog().FindTopic(name);
+    return topic == nullptr || faults_->IsLost(topic->id);
+  };
+  // The back-offs and the limits of inner calls do not shrink with the times of the seed.
+  RunUntil(limit + 10 * options_.lead.settings.timeout + std::chrono::seconds(30),
+           "consumers not at the end", [&]() -> std::string {
+             const bool can_end = !is_lost(kInputTopic) && !is_lost(kGroupTopic);
+             const std::string missing = can_end ? consumers_->WhatIsMissing() : "";
+             return missing.empty() && !is_lost(kLockTopic) ? holders_->WhoStillWaits() : missing;
+           });
+  consumers_->Stop();
+  holders_->Stop();
 }
 
 void SimCluster::ForceTrim() {

@@ -168,6 +168,7 @@ void SimCluster::CheckEverythingSometimes() {
                      tables_->pending() + getters_->pending() + movers_->pending() +
                      (growers_ == nullptr ? 0 : growers_->pending()) +
                      (key_users_ == nullptr ? 0 : key_users_->pending()) +
+                     (consumers_ == nullptr ? 0 : Consumers::kShardCallsMax) +
                      (lead_workload_ == nullptr ? 0 : lead_workload_->pending()));
     }
     faults_->NoteRebuilds();
@@ -192,7 +193,8 @@ void SimCluster::Run() {
   producers_->Start();
   tables_->Start();
   if (options_.workload.gets) getters_->Start();
-  movers_->Start();
+  // They would change the settings that consumers need.
+  if (options_.consume.workers == 0) movers_->Start();
   operator_->Start();
   applicants_->Start();
   if (options_.workload.tails) {
@@ -207,6 +209,12 @@ void SimCluster::Run() {
   if (options_.keys.users > 0) {
     key_users_ =
         std::make_unique<KeyUsers>(&world_, nodes_.size(), Prng(options_.seed).Fork("key users"));
+  }
+  if (options_.consume.workers > 0) {
+    consumers_ =
+        std::make_unique<Consumers>(&world_, nodes_.size(), Prng(options_.seed).Fork("workers"));
+    holders_ =
+        std::make_unique<LockHolders>(&world_, nodes_.size(), Prng(options_.seed).Fork("holders"));
   }
   if (options_.grows()) {
     growers_ = std::make_unique<Growers>(&world_, &nodes_, faults_.get(),

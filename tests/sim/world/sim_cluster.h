@@ -22,10 +22,12 @@
 
 #include "base/prng.h"
 #include "tests/sim/clients/applicants.h"
+#include "tests/sim/clients/consumers.h"
 #include "tests/sim/clients/getters.h"
 #include "tests/sim/clients/growers.h"
 #include "tests/sim/clients/key_users.h"
 #include "tests/sim/clients/lead_workload.h"
+#include "tests/sim/clients/lock_holders.h"
 #include "tests/sim/clients/producers.h"
 #include "tests/sim/clients/start_movers.h"
 #include "tests/sim/clients/tables.h"
@@ -77,6 +79,7 @@ class SimCluster {
   // --- liveness.cc ---
   void CheckLiveness();
   void DeleteLostTopics(Duration limit);
+  void AwaitConsumers(Duration limit);
   void AwaitExpiries(Duration limit);
   // Runs until `missing` returns an empty text. If that takes longer than `limit`, reports the
   // text.
@@ -165,6 +168,9 @@ class SimCluster {
   std::unique_ptr<LeadWorkload> lead_workload_;
   // Null in a seed without users of KeyService.
   std::unique_ptr<KeyUsers> key_users_;
+  // Null in a seed without clients of Consume and Lock.
+  std::unique_ptr<Consumers> consumers_;
+  std::unique_ptr<LockHolders> holders_;
   // The offset that each partition must commit up to. It is one above the end of the longest log
   // when everything was healed, so that only a partition that takes new appends can reach it.
   std::map<PartitionId, Offset> targets_;

@@ -149,6 +149,7 @@ SimFrontend::SimFrontend(World* world, const Parts& parts, Prng prng)
                                                 world->options.round_cost, prng)),
       services_(std::make_unique<Services>(world, scheduler_.get(), parts)),
       lacks_commit_(prng.Fork("commit").Chance(world->options.keys.without_commit_ppm)) {
+  services_->parts.draw = [draws = prng.Fork("draws")]() mutable { return draws.Next(); };
   // The users have block 0.
   constexpr uint32_t kIds = 1 << 20;
   const auto block = static_cast<int64_t>(1 + prng.Fork("ids").Below(uint64_t{1} << 40));

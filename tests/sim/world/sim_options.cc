@@ -533,7 +533,9 @@ SimOptions DrawOptions(uint64_t seed) {
   DrawLines(Prng(seed).Fork("thin lines"), &options);
   DrawKeys(Prng(seed).Fork("keys"), &options);
   DrawTails(Prng(seed).Fork("tails 5643571"), &options);
-  if (seed >= kFirstKeySeed) {
+  if (seed >= kFirstConsumeSeed) {
+    DrawConsumers(Prng(seed).Fork("consumers"), &options);
+  } else if (seed >= kFirstKeySeed) {
     DrawKeyUsers(Prng(seed).Fork("key users"), &options);
   } else if (seed >= kFirstMemberSeed) {
     DrawMembers(Prng(seed).Fork("members"), &options);

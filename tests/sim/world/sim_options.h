@@ -250,6 +250,21 @@ inline constexpr uint64_t kFirstOwnerSeed = kFirstKeySeed + 1'100;
 // From here on, the users send their Gets and writes through KeyService.Batch.
 inline constexpr uint64_t kFirstBatchSeed = kFirstKeySeed + 1'000'000;
 
+// The seeds from here on have clients of Consume and Lock instead, and the three topics below.
+inline constexpr uint64_t kFirstConsumeSeed = 3 * kFirstMemberSeed;
+inline constexpr char kInputTopic[] = "topic-0";
+inline constexpr char kGroupTopic[] = "topic-1";
+inline constexpr char kLockTopic[] = "topic-2";
+
+// The group has the settings of LeadOptions.
+struct ConsumeOptions {
+  // Zero: the run uses neither call.
+  int workers = 0;
+  int holders = 0;
+  // Only nodes and connections fail, and all workers keep a lease.
+  bool calm = false;
+};
+
 struct KeyOptions {
   // Zero: the run does not use KeyService.
   int users = 0;
@@ -348,6 +363,7 @@ struct SimOptions {
   VoterOptions voters;
   LeadOptions lead;
   KeyOptions keys;
+  ConsumeOptions consume;
   // The mean time between two faults of a kind; zero switches the kind off.
   std::array<Duration, kFaultKinds> fault_every{};
   // The longest time that a fault lasts.
@@ -364,9 +380,10 @@ struct SimOptions {
 };
 
 SimOptions DrawOptions(uint64_t seed);
-// Its last step for a seed with members, and for one with users of keys.
+// Its last step for a seed with members, with users of keys, and with consumers.
 void DrawMembers(Prng prng, SimOptions* options);
 void DrawKeyUsers(Prng prng, SimOptions* options);
+void DrawConsumers(Prng prng, SimOptions* options);
 
 // The options in one line, for the report of a failure.
 std::string Describe(const SimOptions& options);

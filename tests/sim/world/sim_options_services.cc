@@ -1,8 +1,9 @@
-// The options of the seeds with members of Lead, and of those with users of KeyService.
+// The options of the seeds with members of Lead, with users of KeyService, and with consumers.
 
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <utility>
 
 #include "base/lead_settings.h"
 #include "base/prng.h"
@@ -74,6 +75,34 @@ void DrawMembers(Prng prng, SimOptions* options) {
   options->topics.partitions = static_cast<int>(prng.Between(1, 4));
   ReduceOtherClients(prng, options);
   MakeMostSeedsCheap(prng.Fork("cheap"), options);
+}
+
+void DrawConsumers(Prng prng, SimOptions* options) {
+  DrawMembers(prng.Fork("group"), options);
+  const Duration election = options->raft.election_timeout;
+  options->consume = {std::exchange(options->lead.members, 0), static_cast<int>(prng.Between(0, 3)),
+                      prng.Chance(400'000)};
+  lead::Settings& settings = options->lead.settings;
+  if (options->consume.calm || prng.Chance(700'000)) settings.grace = settings.timeout;
+  options->safety_length = std::max(options->safety_length, 8 * settings.timeout);
+  options->keys.leases = options->consume.holders > 0;
+  options->keys.ttl_max = settings.timeout;
+  options->keys.sweep = election;
+  options->keys.grace_max = settings.timeout;
+  options->workload.think_max = election;
+  options->workload.routed = options->workload.tails = options->workload.gets = false;
+  options->topics.life_mean = Duration::zero();
+  options->calm_start = true;
+  options->producers.table_max = ProducerOptions().table_max;
+  options->producers.expiry = std::chrono::hours(3 * 365 * 24);
+  for (const FaultKind kind :
+       {FaultKind::kForgottenLife, FaultKind::kDiskSetBack, FaultKind::kLostMajority}) {
+    options->fault_every[static_cast<size_t>(kind)] = Duration::zero();
+  }
+  // A group comes to rest only between faults.
+  if (options->consume.calm) {
+    for (Duration& every : options->fault_every) every *= 3;
+  }
 }
 
 void DrawKeyUsers(Prng prng, SimOptions* options) {

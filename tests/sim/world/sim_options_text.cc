@@ -79,6 +79,11 @@ std::string Describe(const SimOptions& options) {
         lead.liar_ppm > 0 ? " liars" : "", lead.stubborn_ppm > 0 ? " stubborn" : "",
         lead.late_bind_ppm > 0 ? " late-binds" : "");
   }
+  if (const ConsumeOptions& consume = options.consume; consume.workers > 0) {
+    absl::StrAppend(&text, " workers=", consume.workers, " holders=", consume.holders,
+                    consume.calm ? " calm" : "", " timeout=", InMs(options.lead.settings.timeout),
+                    " grace=", InMs(options.lead.settings.grace));
+  }
   if (options.keys.users > 0) text += DescribeKeys(options);
   absl::StrAppend(&text, " faults:");
   if (options.beyond_tolerance) absl::StrAppend(&text, " BEYOND-TOLERANCE");
