@@ -71,6 +71,7 @@ class Batch {
   // At least one.
   const std::vector<TailRecord>& records() const { return records_; }
   // The grant of the group's partition. Its `leader_epoch` and `token` are the fencing token.
+  // Its `data_end` is 0.
   const Grant& grant() const { return grant_; }
 
   // After kRevoked, a success still stores the position. After kLost, the handler should return at

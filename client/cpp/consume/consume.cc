@@ -54,6 +54,9 @@ v1::ConsumeRequest OpeningRequest(const std::string& topic, const std::string& g
   if (options.store_interval > Duration(0)) {
     *request.mutable_store_interval() = EncodeDuration(options.store_interval);
   }
+  if (options.batch_time_max.has_value()) {
+    *request.mutable_batch_time_max() = EncodeDuration(*options.batch_time_max);
+  }
   request.set_until_end(options.until_end);
   return request;
 }

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/text/shown.h"
 #include "client/cpp/calls/deadline.h"
+#include "client/cpp/calls/duration_message.h"
 #include "client/cpp/lead/member_basics.h"
 #include "client/cpp/read/tail_cursor.h"
 
@@ -16,7 +17,6 @@ namespace {
 
 // A node keeps only 1 KiB of a handler's error, and a request must stay small.
 constexpr size_t kSentFailureBytesMax = 2 << 10;
-constexpr char kSkipAdviceStart[] = "; to skip the record, run: ";
 
 std::vector<TailRecord> TakeBatchRecords(v1::ConsumeResponse::Batch& batch) {
   std::vector<TailRecord> records;
@@ -40,12 +40,15 @@ std::string DescribeHandlerFailure(const std::vector<TailRecord>& records, const
   return absl::StrCat("the handler failed on ", offsets, ": ", error.message);
 }
 
-std::string SendableFailure(const std::string& message) {
-  std::string sent = text::AsUtf8(message);
-  size_t size = std::min(sent.size(), kSentFailureBytesMax);
-  while (size < sent.size() && (sent[size] & 0xC0) == 0x80) --size;
-  sent.resize(size);
-  return sent;
+v1::ConsumeRequest::Failure EncodeFailure(const std::string& ack, const Error& error) {
+  const std::string message = text::AsUtf8(error.message);
+  size_t size = std::min(message.size(), kSentFailureBytesMax);
+  while (size < message.size() && (message[size] & 0xC0) == 0x80) --size;
+  v1::ConsumeRequest::Failure failure;
+  failure.set_ack(ack);
+  failure.set_message(message.substr(0, size));
+  failure.set_blameless(error.metadata.count(kNoSkipAdviceDetail) > 0);
+  return failure;
 }
 
 }  // namespace
@@ -82,11 +85,13 @@ std::optional<Error> ConsumeLanes::Add(Arrived batch) {
   if (!lane.owned.has_value() || lane.owned->grant.token != Offset(batch.token()) ||
       lane.owned->grant.leader_epoch != Epoch(batch.leader_epoch())) {
     Lose(lane);
+    const ProducerIdentity producer{batch.producer_id(), batch.producer_epoch(), std::nullopt,
+                                    batch.group_id()};
     lane.owned = Owned{Grant{{setup_.group, partition},
                              Offset(batch.token()),
                              Epoch(batch.leader_epoch()),
-                             Offset(),
-                             {},
+                             Offset(0),
+                             producer,
                              setup_.member}};
   }
   if (!lane.owned->given_up.empty()) return std::nullopt;
@@ -168,11 +173,13 @@ void ConsumeLanes::Work(uint32_t partition) {
     RestartClock(partition);
     const std::optional<Error> error =
         batch.records().empty() ? std::nullopt : setup_.handler(batch);
-    waits_.End(MemberWaits::Kind::kBatch, {setup_.topic, partition}, clock_.Now());
+    const Duration time =
+        waits_.End(MemberWaits::Kind::kBatch, {setup_.topic, partition}, clock_.Now());
     const std::string what =
         error.has_value() ? DescribeHandlerFailure(batch.records(), *error) : "";
-    if (Finish(partition, error, what))
+    if (Finish(partition, time, error, what)) {
       setup_.on_error(partition, Prefixed(partition, *error, what));
+    }
   }
 }
 
@@ -197,7 +204,7 @@ std::optional<ConsumeLanes::Arrived> ConsumeLanes::Begin(uint32_t partition, Gra
   return std::nullopt;
 }
 
-bool ConsumeLanes::Finish(uint32_t partition, const std::optional<Error>& error,
+bool ConsumeLanes::Finish(uint32_t partition, Duration time, const std::optional<Error>& error,
                           const std::string& what) {
   MutexLock lock(&mutex_);
   CheckLease();
@@ -207,6 +214,7 @@ bool ConsumeLanes::Finish(uint32_t partition, const std::optional<Error>& error,
   Owned& owned = *lane.owned;
   if (!error.has_value() && ran.state != Shard::State::kLost) {
     owned.last_ack = std::move(ran.ack);
+    owned.last_time = time;
     owned.has_sent_ack = false;
     NoteAnswer(owned);
     if (owned.is_revoked) ReturnWaiting(owned);
@@ -215,7 +223,7 @@ bool ConsumeLanes::Finish(uint32_t partition, const std::optional<Error>& error,
   GiveUp(owned, std::move(ran.ack));
   // A revoke or a stop may have caused the failure, so it blames no record and ends no call.
   if (ran.state != Shard::State::kOwned) return ran.state == Shard::State::kRevoked;
-  owned.failure = SendableFailure(error->message);
+  owned.failure = EncodeFailure(owned.given_up, *error);
   lane.failure = Prefixed(partition, *error, what);
   lane.is_failure_reported = false;
   return false;
@@ -234,12 +242,11 @@ void ConsumeLanes::TakeAnswers(bool is_first, v1::ConsumeRequest* request) {
     Owned& owned = *lane.owned;
     if (!owned.last_ack.empty() && (!std::exchange(owned.has_sent_ack, true) || is_first)) {
       request->add_acks(owned.last_ack);
+      *request->add_handler_times() = EncodeDuration(owned.last_time);
     }
     if (!owned.given_up.empty() && (!std::exchange(owned.has_sent_given_up, true) || is_first)) {
       if (owned.failure.has_value()) {
-        v1::ConsumeRequest::Failure& failed = *request->add_failed();
-        failed.set_ack(owned.given_up);
-        failed.set_message(*owned.failure);
+        *request->add_failed() = *owned.failure;
       } else {
         request->add_returned(owned.given_up);
       }
@@ -252,18 +259,14 @@ void ConsumeLanes::TakeAnswers(bool is_first, v1::ConsumeRequest* request) {
 
 Error ConsumeLanes::ErrorOf(const v1::ConsumeResponse::Problem& problem) {
   Error error = ErrorFromStatus(problem.status());
-  std::string what = error.message;
   MutexLock lock(&mutex_);
   const auto found = lanes_.find(problem.partition());
   if (error.code == google::rpc::ABORTED && error.reason_name.empty() && found != lanes_.end() &&
       found->second.failure.has_value()) {
     found->second.is_failure_reported = true;
     error = *found->second.failure;
-    if (error.metadata.count(kNoSkipAdviceDetail) > 0) {
-      what = what.substr(0, what.rfind(kSkipAdviceStart));
-    }
   }
-  return Prefixed(problem.partition(), std::move(error), what);
+  return Prefixed(problem.partition(), std::move(error), problem.status().message());
 }
 
 Error ConsumeLanes::Prefixed(uint32_t partition, Error error, const std::string& what) const {

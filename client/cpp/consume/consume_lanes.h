@@ -99,10 +99,11 @@ class ConsumeLanes {
     // The node bounds it.
     std::deque<Arrived> waiting = {};
     std::string last_ack = {};
+    Duration last_time = Duration(0);
     // The ack of the batch that has failed or was returned. The grant then takes no more batches.
     std::string given_up = {};
     // Set if that batch has failed.
-    std::optional<std::string> failure = {};
+    std::optional<v1::ConsumeRequest::Failure> failure = {};
     bool has_sent_ack = false;
     bool has_sent_given_up = false;
   };
@@ -124,7 +125,8 @@ class ConsumeLanes {
   // Waits until a batch may start, and marks it as running. Empty: the thread must end.
   std::optional<Arrived> Begin(uint32_t partition, Grant* grant);
   // Answers the running batch. Returns true if the caller must report `error` itself.
-  bool Finish(uint32_t partition, const std::optional<Error>& error, const std::string& what);
+  bool Finish(uint32_t partition, Duration time, const std::optional<Error>& error,
+              const std::string& what);
   Error Prefixed(uint32_t partition, Error error, const std::string& what) const;
 
   std::optional<Error> Add(Arrived batch) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

@@ -34,6 +34,20 @@ class ConsumeTest(ConsumeCase):
         self.assertEqual(self.drain("--batch=5 --kill-after=5m", 'wc -l >>"$TOPIC.values"'),
                          ["1", "2", "4", "5", "5", "3"])
 
+    def test_batches_stay_within_a_third_of_kill_after(self):
+        self.create()
+        self.append(numbers(1, 15))
+        script = 'count=$(wc -l); echo $count >>"$TOPIC.values"; test $count -lt 4 || sleep 2'
+        self.assertNotIn("8", self.drain("--kill-after=3s", script))
+
+    def test_the_command_gets_the_variables_of_its_grant(self):
+        self.create()
+        self.append(["1"])
+        script = "echo $QUORUM_LEAD_TOPIC $QUORUM_LEAD_MEMBER $QUORUM_LEAD_PRODUCER_ID"
+        topic, member, producer = self.drain("--member=m", script + ' >"$TOPIC.values"')
+        self.assertEqual((topic, member), (self.group, "m"))
+        self.assertNotEqual(producer, "0")
+
     def test_a_command_that_reads_one_line_misses_no_record(self):
         self.create()
         self.append(numbers(1, 20))
