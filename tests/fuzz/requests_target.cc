@@ -31,6 +31,7 @@
 #include "quorum/v1/every_schema.h"
 #include "quorum/v1/key.pb.h"
 #include "quorum/v1/log.pb.h"
+#include "service/frontend/consume/consume_tokens.h"
 #include "service/frontend/keys/batch_request.h"
 #include "service/frontend/keys/table/key_tokens.h"
 #include "service/frontend/read/image_cursor.h"
@@ -278,6 +279,22 @@ Parser TokenParser(const char* name, const Token& seed,
   return {name, check, {FormatToken(seed, filter)}};
 }
 
+// So do the acks and tokens of Consume.
+template <typename Token>
+Parser ConsumeParser(const char* name, const Token& seed,
+                     std::optional<Token> (frontend::ConsumeTokens::*parse)(absl::string_view)
+                         const) {
+  const frontend::ConsumeTokens tokens("orders", "billing");
+  const auto check = [parse, tokens](absl::string_view input) -> Rewritten {
+    const std::optional<Token> token = (tokens.*parse)(input);
+    if (!token.has_value()) return std::nullopt;
+    CHECK(!(frontend::ConsumeTokens("orders", "mail").*parse)(input).has_value())
+        << "a token fits another group";
+    return tokens.Format(*token);
+  };
+  return {name, check, {tokens.Format(seed)}};
+}
+
 // A batch that is split by hand must have the operations that protobuf finds in it.
 Rewritten CheckBatch(absl::string_view input) {
   const auto operations = frontend::SplitBatch(input);
@@ -346,6 +363,12 @@ std::vector<Parser> Parsers() {
                                                        Offset(90),
                                                        "place"},
                                 frontend::ParseHistoryToken));
+  const frontend::ConsumerGrant grant{3, 120, 2, (int64_t{1} << 62) + 5, 7};
+  parsers.push_back(ConsumeParser("ack", frontend::Ack{8, grant, 300, {7, 310, 2}, 300},
+                                  &frontend::ConsumeTokens::ParseAck));
+  parsers.push_back(ConsumeParser(
+      "consume_token", frontend::Resume{99, 8, 7, 2, 1'700'000'000'000, {40, 50}, {{grant}}},
+      &frontend::ConsumeTokens::ParseResume));
   for (const Method& method : AllMethods()) {
     const std::string name = absl::StrReplaceAll(method.path + 1, {{"/", "."}});
     const pb::MethodDescriptor* declared =

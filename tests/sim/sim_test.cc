@@ -86,6 +86,7 @@ TEST(SimCluster, ARunIsAFunctionOfItsSeed) {
   EXPECT_EQ(HashOf(kFirstMemberSeed + 1), HashOf(kFirstMemberSeed + 1));
   EXPECT_EQ(HashOf(kFirstGrowthSeed + 1), HashOf(kFirstGrowthSeed + 1));
   EXPECT_EQ(HashOf(kFirstKeySeed + 1), HashOf(kFirstKeySeed + 1));
+  EXPECT_EQ(HashOf(kFirstConsumeSeed + 1), HashOf(kFirstConsumeSeed + 1));
   EXPECT_NE(HashOf(1), HashOf(2));
 }
 
