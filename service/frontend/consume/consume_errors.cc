@@ -158,6 +158,10 @@ grpc::Status BadPosition(const v1::ConsumeRequest& first, uint32_t partition,
                        RepairAdvice(first, partition))};
 }
 
+grpc::Status ConsumerNotReading() {
+  return Throttled(ThrottleCause::kSlowClient, "the consumer does not read its stream").ToGrpc();
+}
+
 grpc::Status RecordsMissing(const std::string& why) {
   return CallError(v1::ERROR_REASON_OFFSET_OUT_OF_RANGE, why).ToGrpc();
 }

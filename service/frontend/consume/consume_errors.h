@@ -36,6 +36,7 @@ grpc::Status ExplainRead(const v1::ConsumeRequest& first, uint32_t partition,
 grpc::Status BadPosition(const v1::ConsumeRequest& first, uint32_t partition,
                          const std::string& value, const std::string& why);
 
+grpc::Status ConsumerNotReading();
 // An OUT_OF_RANGE, for ExplainRead.
 grpc::Status RecordsMissing(const std::string& why);
 // The same status with another text, which may be longer than that of a CallError.

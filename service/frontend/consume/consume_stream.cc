@@ -163,8 +163,7 @@ class ConsumeStream final : public Reactor, public std::enable_shared_from_this<
     if (!context.end.has_value()) consumer_->Advance();
     if (!writing_) Respond();
     if (context.response.ByteSizeLong() > kUnreadNewsBytesMax) {
-      context.End(
-          Throttled(ThrottleCause::kSlowClient, "the consumer does not read its stream").ToGrpc());
+      context.End(ConsumerNotReading());
     }
     // The last problems must reach the client, but an error must not wait for one that hangs.
     if (context.end.has_value() && (!context.end->ok() || !HasNews())) return Finish(*context.end);

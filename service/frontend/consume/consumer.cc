@@ -6,6 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "base/plant.h"
+#include "service/frontend/consume/consume_errors.h"
+#include "service/frontend/routing/partition_lookup.h"
 #include "service/rpc/call_deadline.h"
 
 namespace quorum::frontend {
@@ -18,6 +20,7 @@ constexpr size_t kReadAheadBytesMax = size_t{8} << 20;
 constexpr size_t kBufferedBytesMax = 2 * kReadAheadBytesMax;
 // The large messages that are read at a time.
 constexpr size_t kBacklogFetchesMax = 8;
+constexpr size_t kAdoptedBatchesMax = 64;
 // An election takes less, and deserves no warning.
 constexpr Duration kObstacleAgeMin = std::chrono::seconds(5);
 constexpr Duration kWarningInterval = std::chrono::seconds(10);
@@ -36,7 +39,10 @@ Consumer::Consumer(ConsumeContext& context, const std::vector<Resume::Claim>& cl
     : context_(context) {
   const v1::ConsumeRequest& first = context_.first;
   if (!Planted(Plant::kResumeForgetsClaims)) {
-    for (const Resume::Claim& claim : claims) Add(claim, Origin::kClaimed);
+    for (const Resume::Claim& claim : claims) {
+      if (!CheckPartition(claim.grant)) break;
+      Add(claim, Origin::kClaimed);
+    }
   }
   if (!Planted(Plant::kRepeatedAckIsDropped)) {
     for (const std::string& ack : first.acks()) Adopt(ack);
@@ -95,9 +101,25 @@ void Consumer::Answer(const std::string& text, Take take) {
 
 void Consumer::Adopt(const std::string& text) {
   const std::optional<Ack> batch = Parse(text);
-  if (!batch.has_value()) return;
+  if (!batch.has_value() || context_.end.has_value() || !CheckPartition(batch->grant)) return;
   if (!partitions_.contains(batch->grant.partition)) Add({batch->grant}, Origin::kAcked);
   if (auto* consumer = Find(batch->grant.partition, batch->grant.token)) consumer->Adopt(*batch);
+  if (partitions_.at(batch->grant.partition).unanswered() > kAdoptedBatchesMax) {
+    context_.End(
+        InvalidField(
+            "acks",
+            "a first request may name at most 64 batches of a partition: repeat only the last ack")
+            .ToGrpc());
+  }
+}
+
+bool Consumer::CheckPartition(const ConsumerGrant& grant) {
+  const auto group = context_.parts.catalog.FindTopic(context_.first.group());
+  if (group != nullptr && grant.partition < group->partitions.size()) return true;
+  // This node may lag behind a growth.
+  context_.End(
+      UnknownPartition(context_.first.group(), grant.partition, /*certain=*/false).ToGrpc());
+  return false;
 }
 
 void Consumer::Add(const Resume::Claim& claim, Origin origin) {
@@ -160,7 +182,7 @@ void Consumer::Advance() {
   const auto is_finished = [](const auto& entry) { return entry.second.is_finished(); };
   if (!std::all_of(partitions_.begin(), partitions_.end(), is_finished)) return;
   if (member_.has_joined()) return until_end_->OnIdle();
-  if (!until_end_->failure().has_value() || !partitions_.empty()) return;
+  if (!until_end_->failure().has_value()) return;
   until_end_->GiveUp();
   context_.End(grpc::Status::OK);
 }
@@ -192,6 +214,7 @@ void Consumer::AdvancePartitions() {
 }
 
 void Consumer::JoinIfDue() {
+  if (!may_join_ && context_.Now() >= began_ + context_.timeout) context_.End(ConsumerNotReading());
   if (!may_join_) return;
   const MonoTime due = began_ + context_.timeout / 10;
   std::vector<ConsumerGrant> claims;
@@ -258,9 +281,12 @@ std::string Consumer::TakeBatches() {
 void Consumer::Fetch() {
   size_t room = Room();
   size_t fetches = 0;
+  // The Tails would renew the debt of a read quota, so that no position could be loaded.
+  bool yields = false;
   for (auto& [index, consumer] : partitions_) {
     const RecordFeed* feed = consumer.feed();
     if (feed != nullptr && feed->is_fetching() && feed->has_backlog()) ++fetches;
+    yields = yields || consumer.IsThrottled();
   }
   size_t next_in_line = 0;
   VisitInTurn(partitions_, next_turn_, [&](PartitionConsumer& consumer) {
@@ -275,7 +301,7 @@ void Consumer::Fetch() {
     if (!feed->MayFetch()) return;
     if (!feed->has_backlog()) return feed->Fetch();
     const bool fits = context_.buffered_bytes + fetches * kConsumeBatchBytes < kReadAheadBytesMax;
-    if (!fits && !(is_due && feed->records() == 0)) return;
+    if (yields || (!fits && !(is_due && feed->records() == 0))) return;
     ++fetches;
     feed->Fetch();
   });

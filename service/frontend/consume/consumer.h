@@ -55,6 +55,8 @@ class Consumer {
  private:
   // Ends the stream if the text is no ack. Returns nothing for one of a replaced group, too.
   std::optional<Ack> Parse(const std::string& text);
+  // Ends the stream if the group lacks the partition.
+  bool CheckPartition(const ConsumerGrant& grant);
   void Adopt(const std::string& text);
   // Calls `take` with the consumer and the ack of the batch, unless its grant has ended.
   template <typename Take>

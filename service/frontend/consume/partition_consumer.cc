@@ -43,8 +43,14 @@ int64_t PartitionConsumer::records_max() const {
 }
 
 const Obstacle& PartitionConsumer::obstacle() const {
-  const bool of_feed = feed_.has_value() && feed_->obstacle().since < stored_.obstacle().since;
-  return of_feed ? feed_->obstacle() : stored_.obstacle();
+  const Obstacle* of_feed = feed_.has_value() ? feed_->obstacle() : nullptr;
+  return of_feed != nullptr && of_feed->since < stored_.obstacle().since ? *of_feed
+                                                                         : stored_.obstacle();
+}
+
+bool PartitionConsumer::IsThrottled() const {
+  const grpc::Status& status = stored_.obstacle().status;
+  return !is_stopped_ && !status.ok() && MetadataText(RpcStatusOf(status), "principal").has_value();
 }
 
 void PartitionConsumer::Adopt(const Ack& batch) {

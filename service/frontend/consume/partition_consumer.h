@@ -87,6 +87,8 @@ class PartitionConsumer {
   bool is_finished() const { return is_stopped_ && !gives_up_ && IsDrained() && problems_.empty(); }
   bool is_over() const { return gives_up_ && IsDrained(); }
   const Obstacle& obstacle() const;
+  // A quota keeps it from loading or storing its position.
+  bool IsThrottled() const;
 
  private:
   struct Unanswered {

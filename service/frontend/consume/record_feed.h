@@ -64,7 +64,10 @@ class RecordFeed {
   const std::optional<GroupPosition>& position() const { return position_; }
   // Present once all records are taken: OK at the end, and otherwise the failure.
   std::optional<grpc::Status> outcome() const { return records_ == 0 ? outcome_ : std::nullopt; }
-  const Obstacle& obstacle() const { return obstacle_; }
+  // Null while the feed waits for its owner instead.
+  const Obstacle* obstacle() const {
+    return records_ == 0 && (is_fetching_ || !tail_.has_value()) ? &obstacle_ : nullptr;
+  }
 
  private:
   // The records of one RecordBatch that are not taken yet.

@@ -24,7 +24,7 @@ grpc::Status OutcomeOfReply(const Reply<Response>& reply) {
 
 template <typename Response, typename Request>
 Task<Reply<Response>> StoredPosition::Insist(InnerClient& client, Request request) {
-  // An ack that has arrived is stored even if its client has died.
+  // A write that has begun goes on even if its client has died.
   constexpr auto kRule =
       std::is_same_v<Request, v1::TxnRequest> ? IfCallerLeaves::kGoOn : IfCallerLeaves::kCancel;
   for (;;) {

@@ -276,7 +276,7 @@ class LockStep {
       const auto [status, found] = co_await Look();
       if (!status.ok()) co_return status;
       if (Adopt(found.entry().value())) co_return co_await Renew();
-      tries = !found.has_entry();
+      tries = !found.has_entry() || Hurries();
     }
     for (bool is_called = false;; tries = is_called || Hurries()) {
       if (tries) {
@@ -284,20 +284,21 @@ class LockStep {
             co_await Attempt(is_called || Hurries() ? v1::TURN_TAKE : v1::TURN_YIELD);
         if (!IsConflict(status) || WaitLeft() <= Duration::zero()) co_return status;
       }
+      const MonoTime now = clock_.Now();
+      if (now >= end) co_return grpc::Status::OK;
       const Duration limit =
           Hurries() ? std::min(kLockPollInterval, WaitLeft()) : WaitLeft() - kHurryTime;
-      if (clock_.Now() >= end) co_return grpc::Status::OK;
+      const Duration time = std::clamp(limit, Duration::zero(), end - now);
       auto wait = About<v1::AwaitTurnRequest>();
       EncodeDuration(Waited(), wait.mutable_waited());
-      const MonoTime until = clock_.Now() + std::clamp(limit, Duration::zero(), end - clock_.Now());
-      EncodeDuration(until - clock_.Now(), wait.mutable_timeout());
+      EncodeDuration(time, wait.mutable_timeout());
       const auto [status, turn] = co_await client_.Ask<v1::AwaitTurnResponse>(wait, CallLeft());
+      // A caller for which the queue has no room finds a free lock in its next call.
+      if (!status.ok()) co_return status;
       is_called = turn.called();
-      const bool is_full = HasReason(RpcStatusOf(status), v1::ERROR_REASON_THROTTLED);
-      if (!status.ok() && !is_full) co_return status;
       if (is_called) continue;
-      // Without room in the queue, the next call looks whether the lock is free.
-      co_await client_.Sleep(until - clock_.Now());
+      // A very short wait is answered at once.
+      co_await client_.Sleep(now + time - clock_.Now());
       if (call_.context.IsCancelled()) co_return grpc::Status::CANCELLED;
     }
   }

@@ -31,7 +31,8 @@ class TailStream final : public Reactor, public TailSink {
     MutexLock lock(&mutex_);
     if (HasEnded()) return;
     grpc::ByteBuffer bytes = message->bytes;
-    message_ = std::move(message);
+    // The caller of an inner call has the bytes at once, and counts them itself.
+    if (!server_call().IsInner()) message_ = std::move(message);
     server_call().Write(&bytes);
   }
   void End(const grpc::Status& status) override {

@@ -1701,7 +1701,7 @@ type LockResponse struct {
 	// Present while the caller has the lock.
 	Held *LockResponse_Held `protobuf:"bytes,2,opt,name=held,proto3" json:"held,omitempty"`
 	// True: the caller has had the lock, but its key has expired or was changed, or the topic is
-	// gone. Further calls with the ticket get the same answer. So does a release that is repeated.
+	// gone. Further calls with the ticket get the same answer. So does a repeated release with it.
 	Lost bool `protobuf:"varint,3,opt,name=lost,proto3" json:"lost,omitempty"`
 	// The id of the topic. Absent with `lost`, and perhaps while the caller waits.
 	TopicId       *uint64 `protobuf:"varint,4,opt,name=topic_id,json=topicId,proto3,oneof" json:"topic_id,omitempty"`

@@ -122,7 +122,7 @@ type LogServiceClient interface {
 	// 2. Handle each batch, and then send its `ack` in `acks`. If that fails, send it in `failed`.
 	// 3. Open a new stream at another node after 3 s without a response, and after each end that
 	//    allows a retry (docs/errors.md, "When to retry"). Repeat the first request, with the last
-	//    `resume_token` and the last `acks`. The member then keeps its partitions.
+	//    `resume_token`, and each partition's last ack in `acks`. The member keeps its partitions.
 	// 4. Answer each batch within the group's `lead.timeout.ms`, or send `running` meanwhile.
 	//    Otherwise the partitions move to other members.
 	//
@@ -136,8 +136,8 @@ type LogServiceClient interface {
 	//
 	// Errors: those of LeadService.Lead for the group's topic, UNKNOWN_TOPIC_OR_PARTITION for both
 	// topics, and INVALID_REQUEST if a topic has settings that do not fit. The stream also ends, with
-	// an error that allows a retry, when the group's coordinator changes. The trouble of a single
-	// partition is a `problem`, and does not end the stream.
+	// an error that allows a retry, when the group's coordinator changes, and when this node cannot
+	// reach a partition for 10 s. Any other trouble of a single partition is a `problem`.
 	Consume(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ConsumeRequest, ConsumeResponse], error)
 	// Returns committed records of one partition, as many as fit into one answer. The call does not
 	// wait for new records. No answer is larger than 4 MiB, unless a single record is.
@@ -416,7 +416,7 @@ type LogServiceServer interface {
 	// 2. Handle each batch, and then send its `ack` in `acks`. If that fails, send it in `failed`.
 	// 3. Open a new stream at another node after 3 s without a response, and after each end that
 	//    allows a retry (docs/errors.md, "When to retry"). Repeat the first request, with the last
-	//    `resume_token` and the last `acks`. The member then keeps its partitions.
+	//    `resume_token`, and each partition's last ack in `acks`. The member keeps its partitions.
 	// 4. Answer each batch within the group's `lead.timeout.ms`, or send `running` meanwhile.
 	//    Otherwise the partitions move to other members.
 	//
@@ -430,8 +430,8 @@ type LogServiceServer interface {
 	//
 	// Errors: those of LeadService.Lead for the group's topic, UNKNOWN_TOPIC_OR_PARTITION for both
 	// topics, and INVALID_REQUEST if a topic has settings that do not fit. The stream also ends, with
-	// an error that allows a retry, when the group's coordinator changes. The trouble of a single
-	// partition is a `problem`, and does not end the stream.
+	// an error that allows a retry, when the group's coordinator changes, and when this node cannot
+	// reach a partition for 10 s. Any other trouble of a single partition is a `problem`.
 	Consume(grpc.BidiStreamingServer[ConsumeRequest, ConsumeResponse]) error
 	// Returns committed records of one partition, as many as fit into one answer. The call does not
 	// wait for new records. No answer is larger than 4 MiB, unless a single record is.
