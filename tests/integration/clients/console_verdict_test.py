@@ -15,6 +15,7 @@ from typing import Any
 import case_report
 from browser import Browser
 from console_case import MARKUP, ConsoleCase, get
+from gate_support import alter_access, grant
 from local_cluster import wait_until
 from quorumctl_case import QUORUMD
 from secure_cluster import Authority, SecureCluster, replace_file
@@ -126,11 +127,8 @@ class ConsoleVerdictTest(ConsoleCase):
         self.see("#records", r"^Newest records \d+ \S+ later-29 ")
 
     def test_4_a_caller_who_may_read_no_group_and_then_nothing(self) -> None:
-        self.ctl("access grant cn:viewer observe")
+        alter_access(self.cluster, put_grants=[grant("cn:viewer", "observe")])
         viewer = f"--tls-dir={self.cluster.authority.issue('viewer')}"
-        wait_until("all nodes know the grant", lambda: all(
-            self.ctl(f"status {viewer} --direct --bootstrap={address}", None).returncode != 7
-            for address in self.cluster.addresses.values()))
         console, url = self.start_console(viewer)
         self.addCleanup(console.kill)
         self.addCleanup(self.page.open, self.url)
