@@ -23,6 +23,7 @@ constexpr Duration kFirstConsumeWaitMax = std::chrono::seconds(10);
 constexpr Duration kResponseIntervalMax = std::chrono::seconds(1);
 // A client leaves a node that is silent for 3 s.
 constexpr Duration kTopicCheckMax = std::chrono::seconds(2);
+constexpr Duration kLastStoreWaitMax = std::chrono::seconds(2);
 // Without the batches, which wait in their feeds.
 constexpr size_t kUnreadNewsBytesMax = size_t{2} << 20;
 
@@ -68,6 +69,12 @@ class ConsumeStream final : public Reactor, public std::enable_shared_from_this<
 
   void OnClientGone() {
     if (is_finished_) return;
+    if (!consumer_.has_value() || server_call().IsInterrupted()) return Close();
+    closes_at_ = std::min(closes_at_, parts_.clock.Now() + kLastStoreWaitMax);
+    Wake();
+  }
+
+  void Close() {
     if (consumer_.has_value() && !server_call().IsInterrupted()) consumer_->OnClosed();
     if (requests_ > 1 || server_call().IsCancelled()) return Finish(grpc::Status::OK);
     Finish(InvalidField("acks",
@@ -156,6 +163,8 @@ class ConsumeStream final : public Reactor, public std::enable_shared_from_this<
     if (!consumer_.has_value()) return Finish(context.end.value());
     context.alarm = kNever;
     const MonoTime now = context.Now();
+    if (closes_at_ != kNever)
+      return consumer_->Flush() || now >= closes_at_ ? Close() : SetAlarm(closes_at_);
     if (now >= check_due_) {
       check_due_ = now + kResponseIntervalMax;
       CheckTopics();
@@ -220,6 +229,8 @@ class ConsumeStream final : public Reactor, public std::enable_shared_from_this<
   MonoTime responded_at_;
   MonoTime check_due_;
   MonoTime alarm_ = kNever;
+  // The client has gone, and the stream only stores its last acks.
+  MonoTime closes_at_ = kNever;
   bool awaits_catalog_ = false;
   bool is_woken_ = false;
   bool is_finished_ = false;

@@ -168,8 +168,13 @@ void Consumer::OnChange(const v1::LeadResponse& message) {
   }
 }
 
-void Consumer::Flush() {
-  for (auto& [index, consumer] : partitions_) consumer.Store();
+bool Consumer::Flush() {
+  bool is_stored = true;
+  for (auto& [index, consumer] : partitions_) {
+    consumer.Store();
+    is_stored = is_stored && consumer.is_stored();
+  }
+  return is_stored;
 }
 
 void Consumer::Advance() {
@@ -262,6 +267,12 @@ size_t Consumer::Room() const {
   return member_.HasLease() && !is_full ? room : 0;
 }
 
+bool Consumer::MayKeep() const {
+  const MemoryBudget& memory = context_.parts.memory;
+  return context_.buffered_bytes <= kBufferedBytesMax &&
+         memory.Held(MemoryUse::kRecords) <= memory.ShareOf(MemoryUse::kRecords) / 2;
+}
+
 std::string Consumer::TakeBatches() {
   std::string wire;
   size_t room = Room();
@@ -270,7 +281,7 @@ std::string Consumer::TakeBatches() {
       if (room == 0 || !consumer.WantsBatch() || consumer.feed()->records() == 0) return;
       if (!wire.empty() && wire.size() + consumer.NextBytes() > kConsumeBatchBytes) return;
       consumer.AddBatch(&wire);
-      if (context_.buffered_bytes > kBufferedBytesMax) consumer.feed()->Drop();
+      if (!MayKeep()) consumer.feed()->Drop();
       next_turn_ = consumer.grant().partition + 1;
       --room;
     });
@@ -288,6 +299,9 @@ void Consumer::Fetch() {
     if (feed != nullptr && feed->is_fetching() && feed->has_backlog()) ++fetches;
     yields = yields || consumer.IsThrottled();
   }
+  const MemoryBudget& memory = context_.parts.memory;
+  const bool has_memory =
+      memory.Held(MemoryUse::kRecords) < memory.ShareOf(MemoryUse::kRecords) / 4;
   size_t next_in_line = 0;
   VisitInTurn(partitions_, next_turn_, [&](PartitionConsumer& consumer) {
     RecordFeed* feed = consumer.feed();
@@ -295,12 +309,13 @@ void Consumer::Fetch() {
     // The next batches are read, and kept, whatever the others hold.
     const bool is_due = consumer.WantsBatch() && (feed->records() > 0 || feed->has_backlog()) &&
                         next_in_line++ < std::min(room, kBacklogFetchesMax);
-    if (!is_due && context_.buffered_bytes > kBufferedBytesMax) feed->Drop();
+    if (!is_due && feed->records() > 0 && !MayKeep()) feed->Drop();
     if (feed->records() >= 2 * consumer.records_max() || feed->bytes() >= kConsumeBatchBytes)
       return;
     if (!feed->MayFetch()) return;
     if (!feed->has_backlog()) return feed->Fetch();
-    const bool fits = context_.buffered_bytes + fetches * kConsumeBatchBytes < kReadAheadBytesMax;
+    const bool fits =
+        has_memory && context_.buffered_bytes + fetches * kConsumeBatchBytes < kReadAheadBytesMax;
     if (yields || (!fits && !(is_due && feed->records() == 0))) return;
     ++fetches;
     feed->Fetch();

@@ -6,7 +6,8 @@
 //   1. The acks of the first request are stored before the join, whose new grants would fence them.
 //      That wait is short, because the claims must be made in time too.
 //   2. A batch is sent only under a lease, and with or after the token that claims its grant.
-//   3. The feeds hold about kBufferedBytesMax at most. A slow handler takes no room from others.
+//   3. The feeds hold about kBufferedBytesMax at most. A slow handler takes no room from other
+//      partitions, and at most half of the readers' memory from other calls.
 //
 // Thread: the call's poller.
 
@@ -41,8 +42,8 @@ class Consumer {
   void OnTokenSent() { may_join_ = true; }
   // The client has closed its connection.
   void OnClosed() { member_.Close(); }
-  // Begins to store all acks, before the stream ends.
-  void Flush();
+  // Begins to store all acks, before the stream ends. Returns true if none is left.
+  bool Flush();
 
   // Starts what is due.
   void Advance();
@@ -70,6 +71,8 @@ class Consumer {
   void JoinIfDue();
   void WarnIfBlocked();
   size_t Room() const;
+  // Whether the feeds may keep records that must wait.
+  bool MayKeep() const;
 
   ConsumeContext& context_;
   const MonoTime began_ = context_.Now();

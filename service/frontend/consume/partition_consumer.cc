@@ -92,6 +92,7 @@ void PartitionConsumer::OnAck(const Ack& batch, std::optional<Duration> handler_
 
 // A stop or a rebalance repeats a batch that outlasts the group's timeout.
 void PartitionConsumer::Resize(int64_t records, Duration took) {
+  const int64_t before = limit_;
   if (records == 1) single_ = took;
   Duration time_max = context_.timeout;
   if (context_.first.has_batch_time_max()) {
@@ -100,6 +101,7 @@ void PartitionConsumer::Resize(int64_t records, Duration took) {
   limit_ = took <= std::max(time_max / 3, 2 * single_)
                ? std::max(limit_, std::min(2 * records, records_max()))
                : std::max<int64_t>(records / 2, 1);
+  is_growing_ = limit_ > before;
 }
 
 void PartitionConsumer::ForgetFrom(const Ack& batch) {
@@ -227,7 +229,7 @@ size_t PartitionConsumer::UnansweredBytes() const {
 bool PartitionConsumer::WantsBatch() const {
   if (!feed_.has_value() || is_stopped_ || is_storing_) return false;
   if (unanswered_.empty()) return true;
-  if (StoreIntervalOf(context_.first) == Duration::zero()) return false;
+  if (StoreIntervalOf(context_.first) == Duration::zero() || is_growing_) return false;
   // Small batches in advance would only delay the larger ones that arrive meanwhile.
   const bool is_full = feed_->records() >= limit_ || feed_->has_backlog();
   return is_full && unanswered_.size() < std::min(kAheadBatchesMax, static_cast<size_t>(limit_)) &&

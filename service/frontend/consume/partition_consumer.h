@@ -124,6 +124,8 @@ class PartitionConsumer {
 
   std::deque<Unanswered> unanswered_;
   int64_t limit_ = 1;
+  // The last ack has raised the limit.
+  bool is_growing_ = true;
   // The time of the latest batch of one record. Smaller batches cannot lower such a fixed cost.
   Duration single_ = {};
   MonoTime answered_at_;

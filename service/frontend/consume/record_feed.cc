@@ -197,7 +197,11 @@ void RecordFeed::OnEnd(const grpc::Status& status) {
   has_backlog_ = false;
   tail_.reset();
   context_.wake();
-  if (status.ok() && end_ != Resume::kUnknownEnd) return Stop(status);
+  if (status.ok() && end_ != Resume::kUnknownEnd) {
+    // Only control records lie below the end.
+    if (!position_.has_value()) position_ = GroupPosition{topic_id_, end_, 0};
+    return Stop(status);
+  }
   if (SeverityOf(status) == Severity::kOfStream) return context_.End(status);
   if (!status.ok() && SeverityOf(status) == Severity::kOfPartition) return Stop(status);
   obstacle_.Note(status, context_.Now());
