@@ -59,7 +59,7 @@ FOLDERS = {
     "service/controller/": ["api", "catalog", "follower", "local", "leader", ""],
     "service/frontend/": [
         "routing", "write", "read", "keys/table", "keys/watch", "keys/write", "keys", "lead",
-        "admin", "",
+        "consume", "admin", "",
     ],
     "service/server/": ["process", "health", "founding", "node", "cli", ""],
 }

@@ -134,7 +134,9 @@ void PartitionConsumer::OnRevoked() {
 }
 
 void PartitionConsumer::Finish(const grpc::Status& outcome) {
-  if (!is_stopped_) outcome.ok() ? Stop() : Fail(outcome);
+  if (is_stopped_) return;
+  if (!outcome.ok()) return Fail(outcome);
+  Stop();
 }
 
 void PartitionConsumer::Fail(const grpc::Status& problem) {
@@ -156,11 +158,19 @@ void PartitionConsumer::Advance(std::optional<int64_t> end) {
     loader_.reset();
     feed_.reset();
   } else if (end.has_value() && !feed_.has_value() && !loader_.has_value()) {
-    now < backoff_.until ? context_.WakeAt(backoff_.until) : Open(*end);
+    if (now < backoff_.until) {
+      context_.WakeAt(backoff_.until);
+    } else {
+      Open(*end);
+    }
   }
   if (unstored_.has_value() && !is_storing_) {
     const bool is_last = (is_stopped_ || context_.is_leaving) && unanswered_.empty();
-    now >= store_due_ || is_last ? Store() : context_.WakeAt(store_due_);
+    if (now >= store_due_ || is_last) {
+      Store();
+    } else {
+      context_.WakeAt(store_due_);
+    }
   }
   // A repair must start at the right place, so the position is stored first.
   if (IsDrained()) Report();

@@ -110,7 +110,11 @@ Task<grpc::Status> StoredPosition::Store(InnerClient& client, GroupPosition posi
     auto txn = AboutGroup<v1::TxnRequest>();
     v1::TxnRequest::Condition& unchanged = *txn.add_conditions();
     unchanged.set_key(context_.first.topic());
-    version_->empty() ? unchanged.set_if_absent(true) : unchanged.set_if_version(*version_);
+    if (version_->empty()) {
+      unchanged.set_if_absent(true);
+    } else {
+      unchanged.set_if_version(*version_);
+    }
     if (!Planted(Plant::kAckIgnoresOwner)) {
       v1::TxnRequest::Owner& owner = *txn.add_conditions()->mutable_if_owner();
       owner.set_producer_id(grant_.producer_id);

@@ -64,7 +64,11 @@ void UntilEnd::OnIdle() {
   if (context_.is_leaving || std::exchange(is_asking_, true)) return;
   AskOwners().Start([this](const grpc::Status& status) {
     is_asking_ = false;
-    SeverityOf(status) == Severity::kOfStream ? context_.End(status) : context_.wake();
+    if (SeverityOf(status) == Severity::kOfStream) {
+      context_.End(status);
+    } else {
+      context_.wake();
+    }
   });
 }
 

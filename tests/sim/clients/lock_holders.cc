@@ -47,7 +47,11 @@ void LockHolders::CallAfter(Duration pause, Holder* holder) {
                                 });
     if (!Misbehaves()) return;
     world_.queue.After(prng_.Between(Duration::zero(), ttl_ / 20), [this, channel] {
-      prng_.Chance(500'000) ? channel->Reset() : channel->Stall(prng_.Between(ttl_ / 10, 2 * ttl_));
+      if (prng_.Chance(500'000)) {
+        channel->Reset();
+      } else {
+        channel->Stall(prng_.Between(ttl_ / 10, 2 * ttl_));
+      }
     });
   });
 }

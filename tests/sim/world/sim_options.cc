@@ -533,13 +533,7 @@ SimOptions DrawOptions(uint64_t seed) {
   DrawLines(Prng(seed).Fork("thin lines"), &options);
   DrawKeys(Prng(seed).Fork("keys"), &options);
   DrawTails(Prng(seed).Fork("tails 5643571"), &options);
-  if (seed >= kFirstConsumeSeed) {
-    DrawConsumers(Prng(seed).Fork("consumers"), &options);
-  } else if (seed >= kFirstKeySeed) {
-    DrawKeyUsers(Prng(seed).Fork("key users"), &options);
-  } else if (seed >= kFirstMemberSeed) {
-    DrawMembers(Prng(seed).Fork("members"), &options);
-  }
+  DrawServices(seed, &options);
   DrawCompression(Prng(seed).Fork("compression"), &options);
   if (Prng silence = Prng(seed).Fork("silence 7700");
       seed >= kFirstSilenceSeed && silence.Chance(500'000)) {

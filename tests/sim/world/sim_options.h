@@ -380,10 +380,8 @@ struct SimOptions {
 };
 
 SimOptions DrawOptions(uint64_t seed);
-// Its last step for a seed with members, with users of keys, and with consumers.
-void DrawMembers(Prng prng, SimOptions* options);
-void DrawKeyUsers(Prng prng, SimOptions* options);
-void DrawConsumers(Prng prng, SimOptions* options);
+// Its step for a seed with members, with users of keys, or with consumers.
+void DrawServices(uint64_t seed, SimOptions* options);
 
 // The options in one line, for the report of a failure.
 std::string Describe(const SimOptions& options);

@@ -52,8 +52,6 @@ void ReduceOtherClients(Prng& prng, SimOptions* options) {
   options->voters.kills_leader = false;
 }
 
-}  // namespace
-
 void DrawMembers(Prng prng, SimOptions* options) {
   using std::chrono::milliseconds;
   const Duration election = options->raft.election_timeout;
@@ -157,6 +155,14 @@ void DrawKeyUsers(Prng prng, SimOptions* options) {
   // in each direction (docs/internals/keys.md, "Stamps").
   options->producers.expiry = std::chrono::hours(3 * 365 * 24);
   if (prng.Chance(80'000)) keys.producer_ids = static_cast<uint32_t>(prng.Below(3));
+}
+
+}  // namespace
+
+void DrawServices(uint64_t seed, SimOptions* options) {
+  if (seed >= kFirstConsumeSeed) return DrawConsumers(Prng(seed).Fork("consumers"), options);
+  if (seed >= kFirstKeySeed) return DrawKeyUsers(Prng(seed).Fork("key users"), options);
+  if (seed >= kFirstMemberSeed) DrawMembers(Prng(seed).Fork("members"), options);
 }
 
 }  // namespace quorum::sim
