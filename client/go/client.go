@@ -30,7 +30,6 @@ type Client struct {
 	lead       pb.LeadServiceClient
 	keys       pb.KeyServiceClient
 	commits    pb.CommitServiceClient
-	turns      pb.TurnServiceClient
 	nodes      *pool
 	// Every request names it, because a proxy may send the calls of one connection to several nodes.
 	clusterID string
@@ -114,7 +113,7 @@ func connect(
 		return nil, err
 	}
 	c.log, c.admin = pb.NewLogServiceClient(c.connection), pb.NewAdminServiceClient(c.connection)
-	c.lead, c.turns = pb.NewLeadServiceClient(c.connection), pb.NewTurnServiceClient(c.connection)
+	c.lead = pb.NewLeadServiceClient(c.connection)
 	c.keys, c.commits = pb.NewKeyServiceClient(c.connection), pb.NewCommitServiceClient(c.connection)
 	cluster, failure := c.describeAtBootstrap(ctx, s)
 	if failure != nil {

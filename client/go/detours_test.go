@@ -53,6 +53,10 @@ func (k fakeKeys) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, e
 	return parse[pb.TxnResponse](txnDone), k.node.serveKey(ctx, r.Timeout.AsDuration())
 }
 
+func (k fakeKeys) Lock(ctx context.Context, _ *pb.LockRequest) (*pb.LockResponse, error) {
+	return parse[pb.LockResponse](lockHeld), k.node.serveKey(ctx, 0)
+}
+
 // Watch has one key, which is the node's id.
 func (k fakeKeys) Watch(r *pb.WatchRequest, stream pb.KeyService_WatchServer) error {
 	err := stream.Send(parse[pb.WatchResponse](

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -84,8 +83,6 @@ type Error struct {
 	cause   error
 	// The pause that the node asks for.
 	retryDelay time.Duration
-	// The value that a false condition has found.
-	found string
 }
 
 func (e *Error) Error() string {
@@ -145,8 +142,6 @@ func errorOf(s *status.Status) *Error {
 			if detail.Domain == errorDomain {
 				e.Reason, e.Metadata = detail.Reason, detail.Metadata
 			}
-		case *pb.KeyEntry:
-			e.found = string(keyEntryOf(detail).Value)
 		case *errdetails.RetryInfo:
 			e.retryDelay = detail.RetryDelay.AsDuration()
 		}
@@ -177,7 +172,7 @@ func interrupted(ctx context.Context, last *Error) *Error {
 	return &e
 }
 
-// The next two return copies, because several appends and goroutines may share an error.
+// The next three return copies, because several appends and goroutines may share an error.
 
 func (e *Error) with(outcome error) *Error {
 	changed := *e
@@ -188,6 +183,16 @@ func (e *Error) with(outcome error) *Error {
 func (e *Error) during(action string) *Error {
 	changed := *e
 	changed.action = action
+	return &changed
+}
+
+// needing explains UNIMPLEMENTED, for a method that older nodes lack.
+func (e *Error) needing(method string) *Error {
+	changed := *e
+	if e.Code == codes.Unimplemented {
+		changed.Message = fmt.Sprintf("%s is not served (%s); upgrade the nodes first, and let "+
+			"proxies pass that call", method, e.Message)
+	}
 	return &changed
 }
 

@@ -83,7 +83,7 @@ func TestSomeCallsGoAloneAndAtOnce(t *testing.T) {
 				return errorIn(lock.Txn(ctx, Txn{Deletes: []string{"k"}}))
 			})
 		})
-		for _, answer := range []string{txnDone, commitDone, commitDone} {
+		for _, answer := range []string{lockHeld, commitDone, commitDone} {
 			next().answer(answer)
 		}
 		expectError(t, <-locked, nil)

@@ -1,29 +1,26 @@
 package quorum
 
-// The holder's rules of docs/keys.md, "A lock". Only the release takes a stamp. Each attempt to
-// acquire has a new random value instead, so a renewal of that value settles an unknown outcome.
+// A holder of a lock (docs/internals/clients.md, "Taking turns"): its lease, renewals and release.
+// kv_lock_wait.go has the wait for the lock.
 
 import (
 	"cmp"
 	"context"
-	cryptorand "crypto/rand"
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"sync"
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/protobuf/types/known/durationpb"
 )
 
-const (
-	defaultLockTTL = 15 * time.Second
-	// A call that gives up waits so long for its cleanup, because the program may end next.
-	cleanupWait = 500 * time.Millisecond
-)
+const defaultLockTTL = 15 * time.Second
 
 // LockOptions are the options of [KV.Lock].
 type LockOptions struct {
@@ -45,31 +42,35 @@ type Lock struct {
 	kv      *KV
 	key     string
 	options LockOptions
-	// These three are constant once the lock is acquired. The value is nil if no key can have it.
+	// These four are constant once the lock is acquired.
+	nonce   string
 	value   []byte
 	topicID *uint64
 	token   Token
-	// The link of the last failed attempt. Only one attempt runs at a time.
-	avoid *link
-	// Has the attempt to acquire, which outlives a cancelled call.
-	attempt sync.WaitGroup
+	// The ticket of the last answer, and the link of the last call if that has failed. Only one call
+	// runs at a time.
+	ticket string
+	avoid  *link
 
 	// Ends when the lock is lost or released.
 	life context.Context
 	end  context.CancelCauseFunc
 
 	mutex sync.Mutex
-	// When the last successful write was sent.
-	sentAt time.Time
+	// The end of the lease.
+	validUntil time.Time
 }
 
 // lostLock is [ErrLost] with the words for a lock.
-type lostLock struct{}
+type lostLock struct{ why error }
 
-func (lostLock) Error() string { return "the lock is lost" }
-func (lostLock) Unwrap() error { return ErrLost }
+func (l lostLock) Error() string   { return "the lock is lost: " + l.why.Error() }
+func (l lostLock) Unwrap() []error { return []error{ErrLost, l.why} }
 
-var errNotRenewed = errors.New("it was not renewed within its TTL")
+var (
+	errNotRenewed = errors.New("it was not renewed within its TTL")
+	errKeyGone    = errors.New("its key has expired or was changed, or its topic is gone")
+)
 
 // Lock waits until it holds a key, calls work once, and deletes the key, also after a panic. The
 // topic needs key.leases=true. Waiters get the lock in their order, and outlast any outage until
@@ -85,12 +86,15 @@ func (kv *KV) Lock(
 ) (err error) {
 	l := &Lock{kv: kv, key: key, options: orZero(options)}
 	l.options.TTL = cmp.Or(l.options.TTL, defaultLockTTL)
+	if l.options.Holder == "" {
+		host, _ := os.Hostname()
+		l.options.Holder = fmt.Sprintf("%s.%d", host, os.Getpid())
+	}
 	action := "lock a key of " + kv.topic
 	if failure := l.options.check(work != nil); failure != nil {
 		return failure.with(ErrRefused).during(action)
 	}
 	if failure := l.acquire(ctx); failure != nil {
-		l.abandon(ctx)
 		return failure.with(ErrRefused).during(action)
 	}
 	l.life, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
@@ -102,11 +106,10 @@ func (kv *KV) Lock(
 		held := l.Held()
 		l.lose(errors.New("its function has returned"))
 		keepers.Wait()
-		if failure := l.release(ctx, max(l.leaseTime()-l.age(), l.attemptTime(0)), held); !held {
+		if takenAway := l.release(ctx, max(l.timeLeft(), l.attemptTime(0)), held); !held {
 			err = &Error{Code: codes.Aborted, action: action, cause: context.Cause(l.life)}
-		} else if failure != nil {
-			failure.cause = lostLock{}
-			err = failure.with(nil).during(action)
+		} else if takenAway {
+			err = &Error{Code: codes.Aborted, action: action, cause: lostLock{errKeyGone}}
 		}
 	}()
 	return work(working, l)
@@ -148,125 +151,19 @@ func (l *Lock) write(ctx context.Context, txn Txn) ([]KeyEntry, *Error) {
 	return l.kv.send(ctx, w, txn)
 }
 
-// limits returns the contexts of the attempts to acquire, and of the waits between them.
-func (l *Lock) limits(ctx context.Context) (trying, waiting context.Context, release func()) {
-	bind, waitMax := l.kv.client.bind, l.options.WaitMax
-	if l.options.NoWait {
-		bind, waitMax = l.kv.client.limit, 0
-	} else if waitMax == 0 {
-		ctx, release := bind(ctx)
-		return ctx, ctx, release
-	}
-	ctx, unbind := bind(ctx)
-	waiting, cancel := context.WithTimeout(ctx, waitMax)
-	return ctx, waiting, func() { cancel(); unbind() }
-}
-
-func (l *Lock) acquire(ctx context.Context) *Error {
-	ctx, waiting, release := l.limits(ctx)
-	defer release()
-	isWaitOver := func() bool { return waiting.Err() != nil && ctx.Err() == nil }
-	turn := l.kv.joinLine(l.key)
-	defer turn.leaveLine()
-	defer turn.beginWait(waiting)()
-	for failures := 0; ctx.Err() == nil; {
-		renews := l.value != nil
-		failure, again := l.claim(ctx, turn, failures)
-		switch age := time.Since(l.sentAt); {
-		case failure == nil && (age < l.options.TTL/3 || renews && age < l.leaseTime()):
-			return nil
-		case failure == nil:
-			// The answer was late, so the function must wait for a renewal.
-		case renews && l.provesLoss(failure):
-			l.value = nil
-		case failure.Is(errConditionFailed) && l.value != nil:
-			// A proxy has sent the attempt twice, and the first has won.
-		case failure.Is(errConditionFailed):
-			if ended := turn.awaitChance(waiting); ended != nil && isWaitOver() {
-				return failure
-			} else if ended != nil {
-				return ended
-			}
-			failures = 0
-		case !again, isWaitOver() && !l.options.NoWait:
-			return failure
-		case !l.kv.client.backOff(ctx, failures, failure):
-			return interrupted(ctx, failure)
-		default:
-			failures++
-		}
-	}
-	return interrupted(ctx, nil)
-}
-
-// claim makes one attempt to acquire, or to renew a value that the key may have. It also reports
-// whether a failure may pass.
-func (l *Lock) claim(ctx context.Context, turn *lockTurn, failures int) (*Error, bool) {
-	renews, conditions, kind := l.value != nil, l.ifHeld(), noTurn
-	if !renews {
-		l.value, l.topicID, l.token = newLockValue(l.options.Holder), nil, Token{}
-		conditions, kind = []Condition{{Key: l.key, IfAbsent: true}}, turn.next()
-	}
-	sentAt := time.Now()
-	var answer *pb.TxnResponse
-	var failure *Error
-	var again bool
-	done := make(chan struct{})
-	l.attempt.Go(func() {
-		defer close(done)
-		ctx, release := l.kv.client.bind(context.WithoutCancel(ctx))
-		defer release()
-		answer, failure, again = l.send(ctx, l.put(conditions), kind, failures)
-	})
-	select {
-	case <-done:
-	case <-ctx.Done():
-		return interrupted(ctx, nil), false
-	}
-	if failure == nil {
-		l.sentAt, l.topicID = sentAt, answer.TopicId
-		l.token = cmp.Or(l.token, keyEntryOf(answer.Entries[0]).Token)
-	} else if !renews && failure.outcome == ErrRefused && failure.found != string(l.value) {
-		l.value = nil
-	}
-	return failure, again
-}
-
-var unsafeInShells = regexp.MustCompile(`[^A-Za-z0-9._-]`)
-
-func newLockValue(holder string) []byte {
-	if holder == "" {
-		host, _ := os.Hostname()
-		holder = fmt.Sprintf("%s.%d", host, os.Getpid())
-	}
-	var random [16]byte
-	_, _ = cryptorand.Read(random[:]) // It never fails.
-	return fmt.Appendf(nil, "%x.%s", random, unsafeInShells.ReplaceAllString(holder, "_"))
-}
-
-// abandon deletes a value that the key may have, which would block the others for a whole TTL. The
-// last attempt must end first, or it could commit after the Delete has found no key.
-func (l *Lock) abandon(ctx context.Context) {
-	cleaning, done := context.WithCancel(context.Background())
-	defer done()
-	if l.kv.client.spawn(func() { l.attempt.Wait(); l.release(ctx, l.options.TTL, false); done() }) {
-		sleep(cleaning, cleanupWait)
-	}
-}
-
-// renew outlasts every error that leaves the key in place, such as a token that has expired.
+// renew outlasts every error, such as a token that has expired, because the key stays in place.
 func (l *Lock) renew() {
-	for failures := 0; sleep(l.life, l.options.TTL/3-l.age()) && l.Held(); {
+	for failures := 0; sleep(l.life, l.timeToRenewal()) && l.Held(); {
 		sentAt := time.Now()
-		switch _, failure, _ := l.send(l.life, l.put(l.ifHeld()), noTurn, failures); {
-		case failure == nil:
-			l.extend(sentAt)
-			failures = 0
-		case l.provesLoss(failure):
-			l.lose(reasonError(failure.Reason))
-		default:
+		switch answer, failure := l.call(l.life, &pb.LockRequest{}, 0, failures); {
+		case failure != nil:
 			l.kv.client.backOff(l.life, failures, failure.during("renew a lock of "+l.kv.topic))
 			failures++
+		case answer.Held == nil:
+			l.lose(errKeyGone)
+		default:
+			l.extend(sentAt.Add(answer.Held.ValidFor.AsDuration()))
+			failures = 0
 		}
 	}
 }
@@ -276,70 +173,68 @@ func (l *Lock) awaitEnd() {
 	ctx, release := l.kv.client.bind(l.life)
 	defer release()
 	for l.Held() {
-		sleep(ctx, l.leaseTime()-l.age())
+		sleep(ctx, l.timeLeft())
 	}
 }
 
-// release deletes the key. It returns an error only if the key was taken away during the lease.
-func (l *Lock) release(ctx context.Context, limit time.Duration, held bool) (loss *Error) {
-	if l.value == nil {
-		return nil
-	}
+// release deletes the key, and reports whether that was taken away during the lease.
+func (l *Lock) release(ctx context.Context, limit time.Duration, held bool) (takenAway bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(limit, defaultTimeout))
 	defer cancel()
-	deletion := Txn{Conditions: l.ifHeld(), Deletes: []string{l.key}}
-	w, failure := l.kv.newWrite(deletion, l.topicID)
+	failures, inDoubt := 0, false
+	w, failure := l.kv.newWrite(Txn{Conditions: l.ifHeld(), Deletes: []string{l.key}}, l.topicID)
 	if held && failure == nil {
 		// Only a stamp tells a key that was taken away from a Delete that a proxy has repeated.
 		w.attemptTime, w.alone = l.attemptTime, true
 		limited := l.kv.client.limitLazily(ctx)
 		defer limited.release()
-		_, failure = w.commit(limited, l.options.TTL)
+		if _, failure = w.commit(limited, l.options.TTL); failure == nil {
+			return false
+		}
+		inDoubt, takenAway = failure.outcome == ErrUnknown, l.provesLoss(failure)
 	}
-	failures, inDoubt := 0, orZero(failure).outcome == ErrUnknown
-	if !held || failure != nil && !l.provesLoss(failure) {
-		_, failure = retryLoop(ctx, l.kv.client, func(ctx context.Context) (any, *Error, bool) {
-			_, failure, again := l.send(ctx, deletion, noTurn, failures)
+	if !takenAway {
+		takenAway, _ = retryLoop(ctx, l.kv.client, func(ctx context.Context) (bool, *Error, bool) {
+			answer, failure := l.call(ctx, &pb.LockRequest{Release: true}, 0, failures)
 			failures, inDoubt = failures+1, inDoubt || orZero(failure).outcome == ErrUnknown
-			return nil, failure, again
+			return answer.GetLost(), failure, failure != nil && l.kv.client.retryable(failure)
 		})
 	}
-	if failure == nil || inDoubt || !l.provesLoss(failure) || l.age() >= l.leaseTime() {
-		return nil
-	}
-	return failure
+	return takenAway && !inDoubt && l.timeLeft() > 0
 }
 
-// extend takes the sending time of a renewal unless the lock is lost, and reports whether it is
-// held.
-func (l *Lock) extend(sentAt time.Time) bool {
+// extend takes the end of a renewed lease unless the lock is lost, and reports whether it is held.
+func (l *Lock) extend(validUntil time.Time) bool {
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
 	switch {
 	case l.kv.client.life.Err() != nil:
 		l.lose(ErrClosed)
-	case time.Since(l.sentAt) >= l.leaseTime():
+	case !time.Now().Before(l.validUntil):
 		l.lose(errNotRenewed)
-	case sentAt.After(l.sentAt):
-		l.sentAt = sentAt
+	case validUntil.After(l.validUntil):
+		l.validUntil = validUntil
 	}
 	return l.life.Err() == nil
 }
 
-func (l *Lock) lose(why error) { l.end(fmt.Errorf("%w: %w", lostLock{}, why)) }
+func (l *Lock) lose(why error) { l.end(lostLock{why}) }
 
 func (l *Lock) provesLoss(failure *Error) bool {
 	return failure.Is(errConditionFailed) || failure.Is(ErrTopicReplaced) ||
 		failure.Is(ErrNotFound) && !l.kv.client.retryable(failure)
 }
 
-func (l *Lock) age() time.Duration {
+func (l *Lock) timeLeft() time.Duration {
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
-	return time.Since(l.sentAt)
+	return time.Until(l.validUntil)
 }
 
-func (l *Lock) leaseTime() time.Duration { return l.options.TTL / 10 * 9 }
+// timeToRenewal is 0 a third of the TTL after the last one, because a lease has 0.9 of the TTL.
+func (l *Lock) timeToRenewal() time.Duration {
+	return l.timeLeft() - (l.options.TTL/10*9 - l.options.TTL/3)
+}
 
 // attemptTime doubles after every second failure, because the cluster may merely be slow.
 func (l *Lock) attemptTime(failures int) time.Duration {
@@ -348,23 +243,37 @@ func (l *Lock) attemptTime(failures int) time.Duration {
 
 func (l *Lock) ifHeld() []Condition { return []Condition{{Key: l.key, IfValue: l.value}} }
 
-func (l *Lock) put(conditions []Condition) Txn {
-	return Txn{Conditions: conditions, Puts: []Put{{l.key, l.value, l.options.TTL}}}
-}
-
-// send makes one attempt, after so many failures in a row.
-func (l *Lock) send(
-	ctx context.Context, txn Txn, turn pb.Turn, failures int,
-) (*pb.TxnResponse, *Error, bool) {
-	request, failure := l.kv.requestOf(txn, l.topicID)
-	if failure != nil {
-		return nil, failure, false
+// call completes the request, and sends it once, after so many failures in a row. The node may hold
+// it for the time of the wait, which is half of its deadline at most.
+func (l *Lock) call(
+	ctx context.Context, request *pb.LockRequest, wait time.Duration, failures int,
+) (*pb.LockResponse, *Error) {
+	c := l.kv.client
+	request.Topic, request.Partition = l.kv.topic, l.kv.options.Partition
+	request.KeyKind = &pb.LockRequest_BinaryKey{BinaryKey: []byte(l.key)}
+	request.Nonce, request.Ticket, request.Holder = l.nonce, l.ticket, l.options.Holder
+	request.Ttl, request.ClusterId = durationpb.New(l.options.TTL), c.clusterID
+	ctx, cancel := context.WithTimeout(ctx, wait+max(wait, l.attemptTime(failures)))
+	defer cancel()
+	r := c.nodes.route(ctx, routeOptions{avoid: l.avoid})
+	defer r.close()
+	if l.ticket == "" {
+		// The lock may be free, so a frozen node must not cost the whole wait.
+		wait = 0
 	}
-	request.Turn = turn
-	c, w := l.kv.client, routeOptions{avoid: l.avoid}
-	if failures == 0 {
-		w.avoid = nil
+	r.expect(wait)
+	var node peer.Peer
+	// A retry by gRPC would hide an attempt, and would repeat an old value of Waited.
+	answer, err := c.keys.Lock(r.ctx, request,
+		grpc.WaitForReady(true), grpc.MaxRetryRPCBufferSize(0), grpc.Peer(&node))
+	if err == nil {
+		l.ticket, l.avoid = answer.Ticket, nil
+		return answer, nil
 	}
-	defer func() { l.avoid = w.avoid }()
-	return c.judgeWrite(c.callAlone(ctx, &w, l.attemptTime(failures), request), request)
+	l.avoid, _ = r.taken()
+	failure := appendErrorOf(r.statusOf(err)).needing("KeyService.Lock")
+	if node.Addr == nil || failure.Code == codes.Unimplemented {
+		failure.outcome = ErrRefused
+	}
+	return nil, failure
 }

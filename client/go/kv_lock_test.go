@@ -3,7 +3,7 @@ package quorum
 import (
 	"context"
 	"errors"
-	"regexp"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -57,38 +57,47 @@ func (s *lockScene) pause(ctx context.Context, method string, in, out any, to *g
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
 	err := invoke(ctx, method, in, out, to, options...)
-	if method == pb.KeyService_Txn_FullMethodName && len(s.pauses) > 0 {
+	if method == pb.KeyService_Lock_FullMethodName && len(s.pauses) > 0 {
 		time.Sleep(<-s.pauses)
 	}
 	return err
 }
 
-// next answers the next write, which must be of this kind, and returns the lock's value in it.
-func (s *lockScene) next(want string, answer any) string {
-	s.Helper()
-	call := <-s.calls
-	txn, _ := call.request.(*pb.TxnRequest)
+const (
+	lockHeld = `ticket: "held" topic_id: 7
+		held {valid_for {seconds: 13 nanos: 500000000} value: "v" leader_epoch: 2 offset: 9}`
+	lockWaits, lockLost, lockReleased = `ticket: "waits"`, `ticket: "lost" lost: true`, `ticket: "x"`
+)
+
+// nextOfLock answers the next call, which must be of this kind. It returns nil for a "delete".
+func nextOfLock(t *testing.T, calls chan keyCall, want string, answers ...any) *pb.LockRequest {
+	t.Helper()
+	call, kind := <-calls, "acquire"
+	request, _ := call.request.(*pb.LockRequest)
 	if commit, stamped := call.request.(*pb.CommitRequest); stamped {
-		if txn = commit.Txn; answer == txnDone {
-			answer = commitDone
-		}
-	}
-	kind, value := "renew", txn.Conditions[0].GetIfBinaryValue()
-	if txn.Conditions[0].GetIfAbsent() {
-		kind, value = "acquire", txn.Puts[0].GetBinaryValue()
-	} else if len(txn.Deletes) > 0 {
+		kind = "delete"
+		expectEqual(t, string(commit.Txn.Conditions[0].GetIfBinaryValue()), "v")
+	} else if request.Release {
 		kind = "release"
+	} else if request.Ticket != "" {
+		kind = map[string]string{"held": "renew", "waits": "wait"}[request.Ticket]
 	}
-	expectEqual(s.T, kind, want)
-	call.answer(answer)
-	return string(value)
+	expectEqual(t, kind, want)
+	call.answer(answers...)
+	return request
 }
 
-func (s *lockScene) finish(result error, answers ...any) error {
+func (s *lockScene) next(want string, answers ...any) *pb.LockRequest {
+	s.Helper()
+	return nextOfLock(s.T, s.calls, want, answers...)
+}
+
+// finish ends the function. The steps are kinds of calls and their answers, in turn.
+func (s *lockScene) finish(result error, steps ...any) error {
 	s.Helper()
 	s.ending <- func() error { return result }
-	for _, answer := range answers {
-		s.next("release", answer)
+	for step := range slices.Chunk(steps, 2) {
+		s.next(step[0].(string), step[1])
 	}
 	return <-s.done
 }
@@ -97,19 +106,20 @@ var errOfWork = errors.New("the function's own")
 
 func TestALockIsRenewedUntilItsFunctionReturns(t *testing.T) {
 	lockTest(t, func(s *lockScene) {
-		value, began := s.next("acquire", txnDone), time.Now()
-		expectEqual(s.T, regexp.MustCompile(`^[0-9a-f]{32}\.a_b$`).MatchString(value), true)
+		first, began := s.next("acquire", lockHeld), time.Now()
+		expectEqual(s.T, first.Holder+" "+first.Ttl.AsDuration().String(), "a b 15s")
 		s.cancel()
 		expectError(s.T, context.Cause(s.ctx), context.Canceled)
 		for range 4 {
-			expectEqual(s.T, s.next("renew", `entries {offset: 99}`), value)
+			expectEqual(s.T, s.next("renew", lockHeld).Nonce, first.Nonce)
 		}
 		expectEqual(s.T, time.Since(began), 20*time.Second)
 		s.next("renew", denied)
-		s.next("renew", txnDone)
+		s.next("renew", lockHeld)
 		expectEqual(s.T, s.lock.Token(), Token{2, 9})
 		// The first attempt has deleted the key.
-		expectEqual(s.T, s.finish(errOfWork, connectionLost, neverKnown, conditionFalse), errOfWork)
+		expectEqual(s.T, s.finish(errOfWork,
+			"delete", connectionLost, "delete", neverKnown, "release", lockLost), errOfWork)
 		expectEqual(s.T, s.lock.Held(), false)
 	})
 }
@@ -118,83 +128,33 @@ func TestALateResponseToARenewalDoesNotReviveALock(t *testing.T) {
 	lockTest(t, func(s *lockScene) {
 		began := time.Now()
 		s.pauses <- time.Second
-		s.next("acquire", txnDone)
+		s.next("acquire", lockHeld)
 		s.pauses <- 9 * time.Second
-		s.next("renew", txnDone)
+		s.next("renew", lockHeld)
 		<-s.ctx.Done()
 		expectEqual(s.T, time.Since(began), 13500*time.Millisecond)
 		expectError(s.T, context.Cause(s.ctx), ErrLost)
 		time.Sleep(time.Second)
 		expectEqual(s.T, s.lock.Held(), false)
 		expectError(s.T, errorIn(s.lock.Txn(s.Context(), Txn{})), ErrRefused, ErrLost)
-		expectError(s.T, s.finish(errOfWork, txnDone), ErrLost)
-	})
-}
-
-func TestALateGrantIsRenewedBeforeTheFunctionRuns(t *testing.T) {
-	lockTest(t, func(s *lockScene) {
-		s.pauses <- 12 * time.Second
-		s.next("acquire", txnDone)
-		s.next("renew", connectionLost)
-		expectEqual(s.T, s.lock, nil)
-		s.next("renew", `entries {offset: 99}`)
-		expectEqual(s.T, s.lock.Token(), Token{2, 9})
-		expectError(s.T, s.finish(nil, txnDone), nil)
-	})
-}
-
-func TestEachAttemptToAcquireHasANewValue(t *testing.T) {
-	lockTest(t, func(s *lockScene) {
-		first := s.next("acquire", connectionLost)
-		expectEqual(s.T, s.next("renew", conditionFalse), first)
-		second := s.next("acquire", conditionFalse)
-		(<-s.calls).answer(`called: true`)
-		third := s.next("acquire", connectionLost)
-		expectEqual(s.T, len(map[string]bool{first: true, second: true, third: true}), 3)
-		s.cancel()
-		expectEqual(s.T, s.next("release", txnDone), third)
-		expectError(s.T, <-s.done, ErrRefused, context.Canceled)
-	})
-}
-
-func TestACancelledCallDeletesItsKeyAfterItsAttempt(t *testing.T) {
-	lockTest(t, func(s *lockScene) {
-		attempt, began := <-s.calls, time.Now()
-		s.cancel()
-		expectError(s.T, <-s.done, ErrRefused, context.Canceled)
-		expectEqual(s.T, time.Since(began), cleanupWait)
-		expectEqual(s.T, len(s.calls), 0)
-		s.calls <- attempt
-		value := s.next("acquire", txnDone)
-		s.next("release", connectionLost)
-		expectEqual(s.T, s.next("release", txnDone), value)
-	})
-}
-
-func TestAnAttemptThatAProxyHasRepeatedAcquires(t *testing.T) {
-	lockTest(t, func(s *lockScene) {
-		attempt := <-s.calls
-		value := attempt.request.(*pb.TxnRequest).Puts[0].GetBinaryValue()
-		own := &pb.KeyEntry{ValueKind: &pb.KeyEntry_BinaryValue{BinaryValue: value}}
-		attempt.answer(must(status.Convert(conditionFalse).WithDetails(own)).Err())
-		expectEqual(s.T, s.next("renew", txnDone), string(value))
-		expectError(s.T, s.finish(nil, txnDone), nil)
+		expectError(s.T, s.finish(errOfWork, "release", lockReleased), ErrLost)
 	})
 }
 
 func TestAReleaseThatItsStampDoesNotSettleGoesOnWithout(t *testing.T) {
 	unserved := status.Error(codes.Unimplemented, "")
 	for _, c := range []struct {
-		answers []any
-		want    error
+		steps []any
+		want  error
 	}{
-		{[]any{commitDone + " duplicate: true", conditionFalse}, nil},
-		{[]any{unserved, connectionLost, conditionFalse}, nil},
-		{[]any{unserved, conditionFalse}, ErrLost},
+		{[]any{"delete", commitDone + " duplicate: true", "release", lockLost}, nil},
+		{[]any{"delete", unserved, "release", connectionLost, "release", lockLost}, nil},
+		{[]any{"delete", unserved, "release", lockReleased}, nil},
+		{[]any{"delete", unserved, "release", lockLost}, ErrLost},
 	} {
 		lockTest(t, func(s *lockScene) {
-			s.next("acquire", txnDone)
-			expectError(s.T, s.finish(nil, c.answers...), c.want)
+			s.next("acquire", lockHeld)
+			expectError(s.T, s.finish(nil, c.steps...), c.want)
 		})
 	}
 }
@@ -202,11 +162,8 @@ func TestAReleaseThatItsStampDoesNotSettleGoesOnWithout(t *testing.T) {
 func TestAReleaseLeavesAFrozenNodeWithinAShortTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		kv, calls := keyPuppet(t)
-		done := inBackground(func() error {
-			return kv.Lock(t.Context(), "k", &LockOptions{TTL: time.Second},
-				func(context.Context, *Lock) error { return nil })
-		})
-		(<-calls).answer(txnDone)
+		done := lockAside(t.Context(), kv, &LockOptions{TTL: time.Second})
+		(<-calls).answer(`ticket: "held" topic_id: 7 held {valid_for {nanos: 900000000} value: "v"}`)
 		expectEqual(t, (<-calls).stamp(), "1/0")
 		select {
 		case <-time.After(time.Second / 3):
@@ -220,17 +177,17 @@ func TestAReleaseLeavesAFrozenNodeWithinAShortTTL(t *testing.T) {
 }
 
 func TestALockWhoseKeyIsGoneIsLostAtOnce(t *testing.T) {
+	lockTest(t, func(s *lockScene) {
+		s.next("acquire", lockHeld)
+		s.next("renew", lockLost)
+		expectError(s.T, context.Cause(s.ctx), ErrLost)
+		expectError(s.T, s.finish(nil, "release", lockLost), ErrLost)
+	})
 	deleted := refusal(codes.NotFound, "UNKNOWN_TOPIC_OR_PARTITION")
 	for _, answer := range []error{conditionFalse, topicRestored, deleted} {
 		lockTest(t, func(s *lockScene) {
-			s.next("acquire", txnDone)
-			s.next("renew", answer)
-			expectError(s.T, context.Cause(s.ctx), ErrLost)
-			expectError(s.T, s.finish(nil, answer), ErrLost)
-		})
-		lockTest(t, func(s *lockScene) {
-			s.next("acquire", txnDone)
-			expectError(s.T, s.finish(nil, answer), ErrLost)
+			s.next("acquire", lockHeld)
+			expectError(s.T, s.finish(nil, "delete", answer), ErrLost)
 		})
 	}
 }
@@ -238,15 +195,15 @@ func TestALockWhoseKeyIsGoneIsLostAtOnce(t *testing.T) {
 func TestAPanicReleasesTheLock(t *testing.T) {
 	lockTest(t, func(s *lockScene) {
 		s.ending <- func() error { panic(errOfWork) }
-		s.next("acquire", txnDone)
-		s.next("release", txnDone)
+		s.next("acquire", lockHeld)
+		s.next("delete", commitDone)
 		expectEqual(s.T, <-s.done, errOfWork)
 	})
 }
 
 func TestCloseEndsALock(t *testing.T) {
 	lockTest(t, func(s *lockScene) {
-		s.next("acquire", txnDone)
+		s.next("acquire", lockHeld)
 		s.kv.client.Close()
 		synctest.Wait()
 		expectError(s.T, context.Cause(s.ctx), ErrLost, ErrClosed)

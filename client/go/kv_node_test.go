@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	quorum "github.com/quorum-log/quorum/client/go"
 	"github.com/quorum-log/quorum/client/go/quorumtest"
@@ -54,6 +56,50 @@ func TestKVWithANode(t *testing.T) {
 		}
 		return nil
 	}), quorum.ErrLost)
+}
+
+func TestClientsTakeTurnsWithALock(t *testing.T) {
+	ctx, node := t.Context(), quorumtest.Start(t)
+	client := node.Connect(t)
+	config := map[string]string{
+		"cleanup.policy": "compact", "key.partitioner": "murmur2", "key.leases": "true"}
+	check(client.CreateTopic(ctx, "t", &quorum.TopicOptions{Config: config}))
+	kv, idle := client.KV("t"), func(context.Context, *quorum.Lock) error { return nil }
+	var inside atomic.Bool
+	var last atomic.Pointer[quorum.Token]
+	work := func(_ context.Context, lock *quorum.Lock) error {
+		if before := last.Swap(new(lock.Token())); inside.Swap(true) ||
+			before != nil && before.Compare(lock.Token()) >= 0 {
+			t.Errorf("%v overlaps with, or follows, %v", lock.Token(), before)
+		}
+		defer inside.Store(false)
+		if entry, _, err := kv.Get(ctx, "k"); !strings.HasSuffix(string(entry.Value), "-a_b") {
+			t.Errorf("got %q and %v", entry.Value, err)
+		}
+		return nil
+	}
+	var holders sync.WaitGroup
+	for _, own := range []*quorum.KV{kv, kv, node.Connect(t).KV("t"), node.Connect(t).KV("t")} {
+		holders.Go(func() {
+			for range 5 {
+				check(own.Lock(ctx, "k", &quorum.LockOptions{Holder: "a b"}, work))
+			}
+		})
+	}
+	holders.Wait()
+	noWait := &quorum.LockOptions{NoWait: true}
+	check(kv.Lock(ctx, "k", noWait, func(context.Context, *quorum.Lock) error {
+		const limit = 700 * time.Millisecond
+		expect(t, kv.Lock(ctx, "k", &quorum.LockOptions{WaitMax: limit}, idle),
+			quorum.ErrRefused, quorum.ErrConflict)
+		short, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		expect(t, kv.Lock(short, "k", nil, idle), quorum.ErrRefused, context.DeadlineExceeded)
+		return nil
+	}))
+	if _, found, err := kv.Get(ctx, "k"); found || err != nil {
+		t.Errorf("the key is left, or %v", err)
+	}
 }
 
 func TestConcurrentCallsOfKeysWithANode(t *testing.T) {

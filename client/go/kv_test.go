@@ -55,8 +55,7 @@ func showingKeyCalls(calls chan<- keyCall) grpc.ServerOption {
 			pb.KeyService_Txn_FullMethodName:       {&pb.TxnRequest{}, &pb.TxnResponse{}},
 			pb.KeyService_Watch_FullMethodName:     {&pb.WatchRequest{}, &pb.WatchResponse{}},
 			pb.CommitService_Commit_FullMethodName: {&pb.CommitRequest{}, &pb.CommitResponse{}},
-
-			pb.TurnService_AwaitTurn_FullMethodName: {&pb.AwaitTurnRequest{}, &pb.AwaitTurnResponse{}},
+			pb.KeyService_Lock_FullMethodName:      {&pb.LockRequest{}, &pb.LockResponse{}},
 		}[method]
 		call := keyCall{request: pair[0], answers: make(chan any, 99)}
 		if err := stream.RecvMsg(call.request); err != nil {
