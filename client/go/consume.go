@@ -1,24 +1,16 @@
 package quorum
 
-// A consumer group is Lead on a topic of positions (docs/consume.md). This file has the call as a
-// whole, and consume_partition.go the work on one granted partition.
+// A consumer group (docs/consume.md) is a call of LogService.Consume. This file has the interface,
+// consume_stream.go the streams and the lease, and consume_grants.go the batches and handlers.
 
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"strconv"
-	"strings"
-	"sync"
-	"sync/atomic"
+	"math"
 	"time"
-)
 
-const (
-	defaultBatchRecords = 1000
-	// The pause between two checks of the topics. Only two failures in a row count, because one node
-	// may lag.
-	topicCheckInterval = 4 * time.Second
+	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
+	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 // ConsumeOptions are the options of [Client.Consume].
@@ -71,8 +63,8 @@ type Batch struct {
 //
 // After each grant the first batch has one record. The limit doubles with each full batch that
 // takes at most a third of the group's lead.timeout.ms, or twice the time of a single record. A
-// slower batch halves the limit. Behind a backlog, each partition buffers up to about 3 MiB of
-// records beside its running batch.
+// slower batch halves the limit. With [ConsumeOptions.StoreInterval], each partition of a backlog
+// buffers up to about 2 MiB of records.
 //
 // An error of handle pauses only its partition, as with [LeadOptions.RestartOnError], but a stored
 // batch resets the backoff. The retries advance to a bad record, and the error then has the command
@@ -90,174 +82,32 @@ func (c *Client) Consume(
 	ctx context.Context, topic, group string, options *ConsumeOptions,
 	handle func(context.Context, Batch) error,
 ) error {
-	k := &consumer{client: c, topic: topic, group: group, options: orZero(options), handle: handle,
-		tails: newMultiplexer(c), obstacles: newObstacles(), began: time.Now()}
-	k.tails.obstacles = k.obstacles
-	if failure := k.prepare(ctx); failure != nil {
-		if ctx.Err() != nil {
-			return nil
-		}
-		return k.describe(failure)
-	}
-	k.running, k.stop = context.WithCancel(ctx)
-	defer k.stop()
-	helping, release := c.bind(k.running)
-	var helpers sync.WaitGroup
-	helpers.Go(func() { k.tails.run(helping) })
-	helpers.Go(func() { k.watchTopics(helping) })
-	if k.options.UntilEnd {
-		k.queryEnds(helping, &helpers)
-		helpers.Go(func() { k.stopAtEnd(helping) })
-	}
-	// Each input has its own Lead group. Two inputs would otherwise split the group's partitions.
-	err := c.runMember(k.running, group, LeadOptions{Group: topic, Member: k.options.Member,
-		RestartOnError: !k.options.UntilEnd, OnError: k.options.OnError,
-		Table: func(uint32) TableOptions {
-			return TableOptions{Keep: func(key string) bool { return key == topic }}
-		}}, k.work, k.obstacles)
-	release()
-	helpers.Wait()
-	if failure := k.failure.Load(); failure != nil {
-		err = failure
-	}
-	if first := k.setAsideFailure.Load(); first != nil && err == nil {
-		return first
-	} else if first != nil {
-		k.logFailure(first)
-	}
-	return err
-}
-
-// consumer is one call of Consume.
-type consumer struct {
-	client       *Client
-	topic, group string
-	options      ConsumeOptions
-	handle       func(context.Context, Batch) error
-	tails        *multiplexer
-	obstacles    *obstacles
-	began        time.Time
-	// The topic's partitions when the call began, and with UntilEnd their ends.
-	firstCount uint32
-	ends       []endQuery
-	// Ends when no further batch may start.
-	running context.Context
-	stop    context.CancelFunc
-
-	// The topic's partitions at the last check.
-	count atomic.Uint32
-	// Whether the topic has cleanup.policy=compact.
-	compacted atomic.Bool
-	// Whether the group gives each partition a standby, and not only one that is about to move.
-	keepsStandbys atomic.Bool
-	// The first failure that has ended the call.
-	failure atomic.Pointer[Error]
-	// With UntilEnd, the first failure of a single partition.
-	setAsideFailure atomic.Pointer[Error]
-	// The running shards, and by partition the Token of the last one that has reached its end.
-	working  atomic.Int64
-	finished sync.Map
-}
-
-func (k *consumer) describe(failure *Error) *Error {
-	return failure.during("consume " + k.topic + " in group " + k.group)
-}
-
-func (k *consumer) describeAt(at partitionName, failure *Error) *Error {
-	return failure.during("consume " + at.String() + " in group " + k.group)
-}
-
-func (k *consumer) fail(failure *Error) {
-	k.failure.CompareAndSwap(nil, failure)
-	k.stop()
-}
-
-// logFailure makes the text the message, because the default logger would escape its command in an
-// attribute. A command also ends its line, so that it can be pasted.
-func (k *consumer) logFailure(failure *Error, attributes ...any) {
-	if strings.Contains(failure.Error(), "run: quorumctl ") {
-		attributes = nil
-	}
-	k.client.logger().Error(failure.Error(), attributes...)
-}
-
-func (k *consumer) prepare(ctx context.Context) *Error {
-	if failure := cmp.Or(k.options.check(k.handle != nil),
-		checkText("the topic", k.topic, nameBytesMax),
-		checkText("the group", k.group, nameBytesMax)); failure != nil {
-		return failure
-	}
-	if k.group == k.topic {
-		return invalid("the group is the topic itself; its positions need a topic of their own")
-	}
-	k.options.Member = cmp.Or(k.options.Member, newMemberID())
-	k.options.BatchRecords = cmp.Or(k.options.BatchRecords, defaultBatchRecords)
-	failure := k.checkTopics(ctx)
-	k.firstCount = k.count.Load()
-	return failure
-}
-
-// endOf returns the end of a partition of the topic, which must have the id unless that is 0.
-func (k *consumer) endOf(ctx context.Context, index uint32, topicID uint64) (Position, *Error) {
-	at := partitionName{k.topic, index}
-	k.obstacles.note(at, at, errNoLeader)
-	defer k.obstacles.clear(at)
-	end, failure := k.client.endOf(ctx, at, topicID, 0)
-	return end.Position, failure
-}
-
-// checkTopics also notes the number of the topic's partitions.
-func (k *consumer) checkTopics(ctx context.Context) *Error {
-	input, failure := k.client.describeForKeys(ctx, k.topic)
+	o := orZero(options)
+	failure := cmp.Or(o.check(handle != nil), checkText("the topic", topic, nameBytesMax),
+		checkText("the group", group, nameBytesMax))
 	if failure != nil {
-		return failure
+		return failure.during("consume " + topic + " in group " + group)
 	}
-	policy := input.Config["cleanup.policy"]
-	switch history, _ := strconv.ParseInt(input.Config["history.ms"], 10, 64); {
-	case policy == "snapshot":
-		return invalid("the topic has cleanup.policy=snapshot, so it keeps a state and not every " +
-			"record; follow it with a machine")
-	case policy == "compact" && history <= 0:
-		return invalid("the topic has cleanup.policy=compact and no history.ms, so compaction may " +
-			"remove a change before the group has read it; set history.ms with quorumctl topic alter")
-	}
-	group, failure := k.client.describeForKeys(ctx, k.group)
-	partitions := input.PartitionCount
-	if failure != nil && failure.Is(ErrNotFound) {
-		failure.Message = "the group's topic does not exist" + creationAdvice(k.group, partitions)
-	}
-	switch {
-	case failure != nil:
-		return failure
-	case group.Config["cleanup.policy"] != "compact":
-		return invalid("the group's topic needs cleanup.policy=compact" +
-			creationAdvice("NAME", partitions))
-	case hasPartitioner(group.Config):
-		return invalid("the group's topic has key.partitioner, but each of its partitions needs the " +
-			"same key" + creationAdvice("NAME", partitions))
-	case group.PartitionCount < partitions:
-		return invalid(fmt.Sprintf("the topic has %d partitions, but the group has only %d%s",
-			partitions, group.PartitionCount, growthAdvice(k.group, partitions)))
-	}
-	k.count.Store(partitions)
-	k.compacted.Store(policy == "compact")
-	k.keepsStandbys.Store(group.Config["lead.standbys"] == "1")
-	return nil
+	o.Member = cmp.Or(o.Member, newMemberID())
+	k := &consumer{client: c, topic: topic, group: group, options: o, handle: handle,
+		timeout: leadTimeoutDefault, results: newMailbox[handlerResult](), grants: map[uint32]*grant{},
+		handling: map[uint32]*grant{}, handlerErrors: map[uint32]error{}}
+	return k.run(ctx)
 }
 
-func (k *consumer) watchTopics(ctx context.Context) {
-	for failedBefore := false; sleep(ctx, topicCheckInterval); {
-		failure := k.checkTopics(ctx)
-		failed := failure != nil && (failure.Reason == "INVALID_REQUEST" || isOfWholeTopic(failure))
-		if failed && failedBefore {
-			k.fail(k.describe(failure))
-		}
-		failedBefore = failed
+// opening returns the part of a first request that is the same for all streams.
+func (k *consumer) opening() *pb.ConsumeRequest {
+	o := k.options
+	request := &pb.ConsumeRequest{ClusterId: k.client.clusterID, Topic: k.topic, Group: k.group,
+		Member: o.Member, MaxRecords: uint32(min(o.BatchRecords, math.MaxInt32)),
+		Window: math.MaxInt32, UntilEnd: o.UntilEnd}
+	if o.StoreInterval > 0 {
+		request.StoreInterval = durationpb.New(o.StoreInterval)
 	}
-}
-
-// isOfWholeTopic looks only at the failure's own reason, because a handler's error is its cause.
-func isOfWholeTopic(failure *Error) bool {
-	return failure.Is(ErrNotFound) && failure.Metadata["partition"] == "" ||
-		failure.Is(ErrAccessDenied) || failure.Is(ErrUnauthenticated)
+	if o.Start.latest {
+		request.Start = &pb.ConsumeRequest_Latest{Latest: true}
+	} else if o.Start.time != nil {
+		request.Start = &pb.ConsumeRequest_TimestampMs{TimestampMs: o.Start.time.UnixMilli()}
+	}
+	return request
 }

@@ -163,7 +163,7 @@ func TestConsumeRefusesTopicsThatDoNotFit(t *testing.T) {
 		{topic: "in", group: "plain", want: "needs cleanup.policy=compact"},
 		{topic: "in", group: "keys", want: "has key.partitioner"},
 		{topic: "in", group: "small", want: "quorumctl topic alter --partitions=2 --force -- small"},
-		{topic: "small", group: "keys", want: "; set history.ms with quorumctl topic alter"},
+		{topic: "small", group: "keys", want: "; set history.ms with "},
 		{"in", "g", quorum.ConsumeOptions{BatchRecords: -1}, "BatchRecords"},
 		{"in", "g", quorum.ConsumeOptions{StoreInterval: -1}, "StoreInterval"},
 		{"in", "g", quorum.ConsumeOptions{Start: quorum.FromOffset(3)}, "Start"},

@@ -3,6 +3,7 @@ package quorum
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
@@ -55,6 +56,10 @@ type cursor struct {
 
 // errDoubted asks for a new stream.
 var errDoubted = errors.New("the node's log does not reach the saved position")
+
+func logEndsAt(offset int64) error {
+	return fmt.Errorf("%w; it ends at offset %d", ErrRecordsGone, offset)
+}
 
 // batchHeader is equal in all parts of a batch.
 type batchHeader struct{ epoch, time, producer int64 }

@@ -94,7 +94,9 @@ func (e *Error) Error() string {
 	}
 	add(e.action)
 	for _, err := range e.Unwrap() {
-		add(err.Error())
+		if text := err.Error(); text != e.Message {
+			add(text)
+		}
 	}
 	add(e.Reason)
 	add(e.Message)

@@ -88,13 +88,7 @@ func (c *Client) Lead(
 func (c *Client) LeadWith(
 	ctx context.Context, topic string, options *LeadOptions, work func(context.Context, *Shard) error,
 ) error {
-	return c.runMember(ctx, topic, orZero(options), work, newObstacles())
-}
-
-func (c *Client) runMember(
-	ctx context.Context, topic string, o LeadOptions, work func(context.Context, *Shard) error,
-	obstacles *obstacles,
-) error {
+	o := orZero(options)
 	var failure *Error
 	o.Producer.Timeout = cmp.Or(o.Producer.Timeout, shardAppendTimeout)
 	o.Producer, failure = o.Producer.complete()
@@ -107,7 +101,7 @@ func (c *Client) runMember(
 		return failure.during("lead " + topic)
 	}
 	o.Member = cmp.Or(o.Member, newMemberID())
-	m := newMember(ctx, c, topic, o, work, obstacles)
+	m := newMember(ctx, c, topic, o, work)
 	for {
 		if err := m.run(ctx); err != nil || !m.hung || ctx.Err() != nil {
 			return err

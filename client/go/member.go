@@ -94,14 +94,15 @@ type member struct {
 
 func newMember(
 	ctx context.Context, c *Client, topic string, options LeadOptions,
-	work func(context.Context, *Shard) error, obstacles *obstacles,
+	work func(context.Context, *Shard) error,
 ) *member {
 	m := &member{client: c, topic: topic, options: options, work: work, instance: rand.Uint64() | 1,
 		values: context.WithoutCancel(ctx), events: newMailbox[func()](),
 		topicID: options.Producer.TopicID, timeout: leadTimeoutDefault, leased: make(chan struct{}),
 		slots: map[uint32]*slot{}, restartBackoffs: map[uint32]restartBackoff{},
 		tables: newMultiplexer(c), budget: semaphore.NewWeighted(int64(options.Producer.BufferBytes))}
-	m.obstacles, m.tables.obstacles = obstacles, obstacles
+	m.obstacles = newObstacles()
+	m.tables.obstacles = m.obstacles
 	m.streams.call, m.streams.nodes = c.lead.Lead, c.nodes
 	m.streams.arrivals = make(chan arrival[pb.LeadRequest, pb.LeadResponse])
 	m.leaseEnd.Store(&time.Time{})
@@ -110,7 +111,7 @@ func newMember(
 
 // successor joins again as the same instance, which the coordinator may still remember.
 func (m *member) successor() *member {
-	next := newMember(m.values, m.client, m.topic, m.options, m.work, m.obstacles)
+	next := newMember(m.values, m.client, m.topic, m.options, m.work)
 	next.instance, next.topicID, next.timeout = m.instance, m.topicID, m.timeout
 	next.worked, next.restartBackoffs = m.worked, m.restartBackoffs
 	return next

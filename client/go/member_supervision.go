@@ -4,7 +4,6 @@ package quorum
 
 import (
 	"context"
-	"errors"
 	"time"
 )
 
@@ -14,9 +13,6 @@ const (
 	// A partition that has not failed for so long begins with the first pause again.
 	restartBackoffReset = time.Minute
 )
-
-// errReported restarts a shard whose function has reported its failure itself.
-var errReported = errors.New("the failure is already reported")
 
 // restartBackoff is the pause after the last failure of a partition.
 type restartBackoff struct {
@@ -29,9 +25,6 @@ func (m *member) supervise(shard *Shard, needs start) {
 	// The error stays if the function calls runtime.Goexit, as testing.T.Fatal does.
 	err := errGoexit
 	defer func() {
-		if shard.progressed.Load() {
-			m.events.post(func() { delete(m.restartBackoffs, shard.Partition()) })
-		}
 		if err != nil {
 			shard.end(err)
 			m.events.post(func() { m.onFailure(shard.Partition(), err) })
@@ -71,9 +64,7 @@ func (m *member) onFailure(partition uint32, err error) {
 		return
 	}
 	m.delayRestart(partition)
-	if !errors.Is(err, errReported) {
-		m.alert(partition, "quorum: a shard has failed, and will restart", err)
-	}
+	m.alert(partition, "quorum: a shard has failed, and will restart", err)
 }
 
 // onRefusal never ends the member, because programs may rely on the next grant.

@@ -30,8 +30,6 @@ type feed struct {
 	untilEnd, staleOK bool
 	// Called when the reader has all that a current node has. May be nil.
 	onCurrent func()
-	// Called after each message. An error ends the feed. May be nil.
-	onMessage func() error
 	// Called once. The failure is nil at the end that the feed has named.
 	onEnd func(*Error)
 
@@ -319,9 +317,6 @@ func (m *multiplexer) accept(f *feed, message *pb.TailResponse) {
 	if err == errDoubted {
 		m.schedule(f, 0)
 		return
-	}
-	if err == nil && f.onMessage != nil {
-		err = f.onMessage()
 	}
 	if err != nil {
 		m.end(f, &Error{Code: codes.Aborted, cause: err})

@@ -23,7 +23,6 @@ const (
 
 var (
 	errNoCoordinator = errors.New("the group's coordinator does not answer")
-	errNoLeader      = errors.New("no leader of the partition answers")
 	errUnowned       = errors.New("the partition stays unowned")
 )
 

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	pb "github.com/quorum-log/quorum/client/go/quorum/v1"
-	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 )
 
@@ -109,21 +108,5 @@ func TestAMemberWarnsWhileItsCoordinatorNamesAnUnownedPartition(t *testing.T) {
 			l.live(time.Minute)
 			l.expectWarnings(t, "blocked", 0)
 		}
-	})
-}
-
-func TestAConsumerOfALeaderlessPartitionWarns(t *testing.T) {
-	consumeTest(t, ConsumeOptions{}, 2, func(c *consuming) {
-		c.grant(positionAt(3))
-		c.awaitTail()
-		stalled := progressAt(3, 1)
-		stalled.GetProgress().Stalled = &errdetails.ErrorInfo{Reason: "LEADER_NOT_AVAILABLE"}
-		c.bring(stalled)
-		c.live(8 * time.Second)
-		c.expectWarnings(c.t, "blocked", 1, "in:1", "LEADER_NOT_AVAILABLE")
-		c.bring(progressAt(3, 1))
-		c.live(9 * time.Second)
-		c.expectWarnings(c.t, "blocked", 0)
-		expectEqual(c.t, len(c.failures), 0)
 	})
 }

@@ -21,11 +21,12 @@ import (
 // scriptedLog is a node whose answers a test writes.
 type scriptedLog struct {
 	pb.UnimplementedLogServiceServer
-	append func(context.Context, *pb.AppendRequest) (*pb.AppendResponse, error)
-	tail   func(*pb.TailRequest, pb.LogService_TailServer) error
-	batch  func(context.Context, *pb.AppendBatchRequest) (*pb.AppendBatchResponse, error)
-	many   func(pb.LogService_TailManyServer) error
-	get    func(*pb.GetRequest) (*pb.GetResponse, error)
+	append  func(context.Context, *pb.AppendRequest) (*pb.AppendResponse, error)
+	tail    func(*pb.TailRequest, pb.LogService_TailServer) error
+	batch   func(context.Context, *pb.AppendBatchRequest) (*pb.AppendBatchResponse, error)
+	many    func(pb.LogService_TailManyServer) error
+	consume func(pb.LogService_ConsumeServer) error
+	get     func(*pb.GetRequest) (*pb.GetResponse, error)
 	// The high watermark.
 	end       int64
 	producers atomic.Int64
@@ -144,6 +145,8 @@ func (s *scriptedLog) Tail(r *pb.TailRequest, stream pb.LogService_TailServer) e
 }
 
 func (s *scriptedLog) TailMany(stream pb.LogService_TailManyServer) error { return s.many(stream) }
+
+func (s *scriptedLog) Consume(stream pb.LogService_ConsumeServer) error { return s.consume(stream) }
 
 // serve runs the server on a free port until the test ends, and returns its address.
 func serve(t *testing.T, server *grpc.Server) string {

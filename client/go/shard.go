@@ -32,8 +32,6 @@ type Shard struct {
 	end   context.CancelCauseFunc
 	// The topic's lead.timeout.ms at the grant.
 	timeout time.Duration
-	// Set by a consumer that has stored a batch. The partition's backoff then begins again.
-	progressed atomic.Bool
 	// Closed when the function has returned, and the context has ended.
 	done chan struct{}
 }

@@ -88,15 +88,17 @@ func (p *puppet[Request, Answer]) hears(texts ...string) {
 }
 
 type (
-	leadPuppet = puppet[pb.LeadRequest, pb.LeadResponse]
-	manyPuppet = puppet[pb.TailManyRequest, pb.TailManyResponse]
+	leadPuppet    = puppet[pb.LeadRequest, pb.LeadResponse]
+	manyPuppet    = puppet[pb.TailManyRequest, pb.TailManyResponse]
+	consumePuppet = puppet[pb.ConsumeRequest, pb.ConsumeResponse]
 )
 
-// stage is a client with two nodes, whose streams of Lead and TailMany are puppets.
+// stage is a client with two nodes, whose streams of Lead, TailMany and Consume are puppets.
 type stage struct {
 	client   *Client
 	leads    chan *leadPuppet
 	manys    chan *manyPuppet
+	consumes chan *consumePuppet
 	batches  seen
 	keyCalls chan keyCall
 	// The outcome of all appends.
@@ -129,7 +131,8 @@ func (n stageNode) WatchOwners(
 
 func newStage(t *testing.T) *stage {
 	s := &stage{leads: make(chan *leadPuppet, 100), manys: make(chan *manyPuppet, 100),
-		keyCalls: make(chan keyCall, 100), verdict: func() error { return nil }}
+		consumes: make(chan *consumePuppet, 100), keyCalls: make(chan keyCall, 100),
+		verdict: func() error { return nil }}
 	nodes := network{}
 	for _, name := range []string{"first:1", "second:1"} {
 		log := judging(&s.batches, func(context.Context, *batchEntry) error { return s.verdict() })
@@ -144,6 +147,9 @@ func newStage(t *testing.T) *stage {
 		}
 		log.many = func(stream pb.LogService_TailManyServer) error {
 			return (&manyPuppet{t: t, node: name, stream: stream}).serve(s.manys)
+		}
+		log.consume = func(stream pb.LogService_ConsumeServer) error {
+			return (&consumePuppet{t: t, node: name, stream: stream}).serve(s.consumes)
 		}
 		server := withPlainServices(grpc.NewServer(showingKeyCalls(s.keyCalls)), log)
 		pb.RegisterLeadServiceServer(server, stageNode{stage: s, t: t, name: name})

@@ -1,7 +1,7 @@
 package quorum
 
-// The gRPC codec of Tail and TailMany. It gives all fields to protobuf except a batch's records,
-// which stay encoded until the cursor reads them. So each element of RecordBatch.Records is not a
+// The gRPC codec of Tail, TailMany and Consume. It gives all fields to protobuf except a batch's
+// records, which stay encoded until they are read. So each element of RecordBatch.Records is not a
 // record here: its Value is a chunk, which has the fields of several records as they arrived.
 
 import (
@@ -17,11 +17,12 @@ import (
 // Only a chunk with one record is larger. A value that a program keeps pins its whole chunk.
 const chunkBytes = 4 << 10
 
-// The fields that lead from a TailManyResponse to a record.
+// The fields that lead from a TailManyResponse or a ConsumeResponse to a record.
 const (
 	tagEntry    = 1<<3 | bytesType
 	tagResponse = 4<<3 | bytesType
 	tagRecords  = 1<<3 | bytesType
+	tagConsumed = 1<<3 | bytesType
 	tagBatch    = 1<<3 | bytesType
 	tagRecord   = 11<<3 | bytesType
 )
@@ -58,6 +59,12 @@ func (tailCodec) Unmarshal(pieces mem.BufferSlice, to any) error {
 		return unmarshalTailMany(buffer.ReadOnlyData(), to)
 	case *pb.TailResponse:
 		return unmarshalTail(buffer.ReadOnlyData(), to)
+	case *pb.ConsumeResponse:
+		return unmarshalExcept(buffer.ReadOnlyData(), to, tagConsumed, func(_, content []byte) error {
+			batch := &pb.ConsumeResponse_Batch{}
+			to.Batches = append(to.Batches, batch)
+			return unmarshalBatches(content, batch, &batch.RecordBatches)
+		})
 	}
 	return errReplacedMessage(to)
 }
@@ -81,11 +88,16 @@ func unmarshalTail(data []byte, to *pb.TailResponse) error {
 			to.Message = &pb.TailResponse_Records_{Records: &pb.TailResponse_Records{}}
 		}
 		records := to.GetRecords()
-		return unmarshalExcept(content, records, tagBatch, func(_, content []byte) error {
-			batch := &pb.RecordBatch{}
-			records.Batches = append(records.Batches, batch)
-			return unmarshalBatch(content, batch, tagRecord)
-		})
+		return unmarshalBatches(content, records, &records.Batches)
+	})
+}
+
+// unmarshalBatches reads a message whose first field has the batches.
+func unmarshalBatches(data []byte, to proto.Message, batches *[]*pb.RecordBatch) error {
+	return unmarshalExcept(data, to, tagBatch, func(_, content []byte) error {
+		batch := &pb.RecordBatch{}
+		*batches = append(*batches, batch)
+		return unmarshalBatch(content, batch, tagRecord)
 	})
 }
 

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -234,4 +235,34 @@ func TestRetryLeavesASilentNodeAndOutwaitsASlowOne(t *testing.T) {
 		must(Retry(patience(t), scripted(t, &scriptedLog{append: slow}).log.Append, stamped))
 		limits.expect(t, "2s", "4s", "8s")
 	})
+}
+
+// restoredAt is a record of a snapshot with its position.
+func restoredAt(offset int64, key string) *pb.TailResponse {
+	message := recordAt(offset, key, "")
+	message.ResumeToken = []byte(key)
+	return message
+}
+
+func TestATailHasPositionsAmongRestoredRecords(t *testing.T) {
+	for start, want := range map[Start]Position{
+		{}: {7, 5, 1}, From(Position{7, 0, 0}): {7, 5, 1},
+		FromOffset(0): {7, 0, 0}, FromTime(time.UnixMilli(5)): {7, 0, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			log := &scriptedLog{tail: func(r *pb.TailRequest, stream pb.LogService_TailServer) error {
+				record := inSnapshot(4, "a", "")
+				if r.RestoredOffsets {
+					record = restoredAt(4, "a")
+				}
+				return errors.Join(stream.Send(progressAt(0, 0)), stream.Send(snapshotUpTo(9)),
+					stream.Send(record))
+			}}
+			options := &TailOptions{Start: start, OnReset: func(Reset) error { return nil }}
+			for entry, err := range scripted(t, log).Tail(t.Context(), "t", 0, options) {
+				expectEqual(t, must(entry, err).Next, want)
+				break
+			}
+		})
+	}
 }
