@@ -4,11 +4,12 @@ import contextlib
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 
 import clients
 import libraries
-from clusters import NODES, Quorum
+from clusters import NODES, Programs, Quorum
 from members import Group
 from processes import Failure, Run
 from session import Session
@@ -24,16 +25,16 @@ class Bench:
         self.session = session
         self.records: int = session.options.records
         self.control = partial(clients.control, session)
-        self.program = session.place.folder / "consume_load"
         self.groups = 0
 
     def note(self, case: str, system: str, kind: str, run: Run) -> None:
         self.session.note(f"{case} of {system}", system, run | {"run": kind}, f": {kind}, {run}")
 
     @contextlib.contextmanager
-    def cluster(self) -> Iterator[Quorum]:
+    def cluster(self, side: Programs) -> Iterator[Quorum]:
         """Each partition has replicas on three of its five nodes."""
-        with Quorum(self.session.sides[0], self.session.place) as cluster:
+        place, shift = self.session.place, len(ALL_NODES) * (side.name == "against")
+        with Quorum(side, replace(place, base_port=place.base_port + shift)) as cluster:
             for node in ALL_NODES[len(NODES):]:
                 cluster.start(node)
                 cluster.await_ready(node)
@@ -52,7 +53,8 @@ class Bench:
         return f"group{self.groups}"
 
     def go(self, cluster: Quorum, *words: object) -> list[object]:
-        return [self.program, cluster.addresses(0, ALL_NODES), "t", *words]
+        return [cluster.place.folder / f"consume_load-{cluster.name}",
+                cluster.addresses(0, ALL_NODES), "t", *words]
 
     def quorumctl(self, cluster: Quorum, verb: str, *words: object) -> list[object]:
         return [self.session.options.quorumctl, verb, "t", "-o", "raw",
@@ -60,16 +62,21 @@ class Bench:
 
     def takeover(self) -> None:
         """The time ends when each partition of the killed one of two members has had a batch."""
-        with self.cluster() as cluster:
-            cluster.spawn("feed", self.go(cluster, "feed"))
-            command = self.go(cluster, "member", self.new_group(cluster))
-            members = Group(cluster, "members", PARTITIONS)
-            members.start(command, "m0")
-            members.wait(members.is_even)
-            for _ in self.session.turns([members], self.session.options.kills):
+        with contextlib.ExitStack() as stack:
+            groups = []
+            for side in self.session.sides:
+                cluster = stack.enter_context(self.cluster(side))
+                cluster.spawn("feed", self.go(cluster, "feed"))
+                command = self.go(cluster, "member", self.new_group(cluster))
+                members = Group(cluster, "members", PARTITIONS)
+                members.start(command, "m0")
+                members.wait(members.is_even)
+                groups.append((members, command))
+            for members, command in self.session.turns(groups, self.session.options.kills):
                 members.start(command, f"m{self.session.round}")
                 members.wait(members.is_even)
-                self.note("takeover", "quorum", "takeover", {"ms": round(members.kill_owner())})
+                self.note("takeover", members.cluster.name, "takeover",
+                          {"ms": round(members.kill_owner())})
 
     def read_all(self, system: str, kind: str, command: Sequence[object]) -> None:
         """quorumctl prints the records, whose values may contain newlines. The others print their
@@ -89,7 +96,7 @@ class Bench:
                   {"records": records, "seconds": round(time.monotonic() - began, 3)})
 
     def backlog(self) -> None:
-        with self.cluster() as cluster:
+        with self.cluster(self.session.sides[0]) as cluster:
             cluster.spawn("fill", self.go(cluster, "fill", self.records, VALUE_BYTES)).succeed()
             readers = {
                 "go_consume": lambda: self.go(cluster, "drain", self.new_group(cluster)),
@@ -114,7 +121,10 @@ class Bench:
 def consumers(session: Session) -> None:
     bench, parts = Bench(session), []
     if "quorum" in session.options.systems:
-        libraries.build_file("tests/bench/consume_load.go", bench.program)
+        for side in session.sides:
+            libraries.build_file("tests/bench/consume_load.go",
+                                 session.place.folder / f"consume_load-{side.name}",
+                                 libraries.tree_of(session, side))
         parts += [("takeover", bench.takeover), ("backlog", bench.backlog)]
     if "nats" in session.peers:
         parts.append(("backlog", bench.nats_backlog))

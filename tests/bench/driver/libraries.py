@@ -62,9 +62,9 @@ def build_for_sides(session: Session, name: str) -> None:
                      side.name)
 
 
-def build_file(source: str, program: Path) -> None:
-    """Builds a Go program of one file."""
-    _output(f"building {source}", "go", "build", "-C", "client/go", "-o", program,
+def build_file(source: str, program: Path, tree: Path = Path()) -> None:
+    """Builds a Go program of one file, with the library of the tree."""
+    _output(f"building {source}", "go", "build", "-C", tree / "client/go", "-o", program,
             Path.cwd() / source)
 
 
