@@ -1,6 +1,6 @@
 # A client that has no secret of its own. Its principal is
 # jwt:system:serviceaccount:NAMESPACE:client. The pod only waits; put your program in its place.
-# In another namespace, copy the ConfigMap quorum-ca there, and bootstrap at quorum.NS.svc:7101.
+# It runs in the cluster's namespace, and in each one of the chart's value clientNamespaces.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -8,7 +8,7 @@ deploy="$(dirname "${BASH_SOURCE[0]}")"
 folder="${1:-${deploy}/kubernetes}"
 render=(helm template quorum "${deploy}/chart" "${@:2}")
 all="$("${render[@]}")"
-for file in {account,disruption,issuer,networkpolicy,services,statefulset}.yaml; do
+for file in {account,authority,disruption,issuer,networkpolicy,services,statefulset,topics}.yaml; do
   if [[ "${all}" != *"/templates/${file}"* ]]; then
     rm -f "${folder}/${file}"
     continue

@@ -48,9 +48,10 @@ founding: auto
 # The mark is the ConfigMap NAME-founded, which pod 1 creates at bootstrap. It prevents a second,
 # empty bootstrap after all volumes are lost.
 mark:
-  # Disable it if you cannot create a Role.
+  # Disable it if you cannot create a Role. Without tls.generate, that also disables `grants`, and
+  # the ConfigMap of tls.certManager.
   enabled: true
-  # Also used by tls.generate and tls.jwt.kubernetes.
+  # Also used by grants, clientNamespaces and the values of tls.
   apiServer: https://kubernetes.default.svc:443
 
 # NAME, the prefix of all object names. Default: the release name, plus "-quorum" unless it contains
@@ -58,6 +59,8 @@ mark:
 fullnameOverride: ""
 # Default: NAME. Never change it, because a node rejects another cluster's volume.
 clusterId: ""
+# The DNS suffix of this Kubernetes cluster, for certificates and clientNamespaces.
+clusterDomain: cluster.local
 
 image:
   repository: quorum
@@ -92,8 +95,22 @@ storage:
 # and then update the file.
 topics: []
 
+# The same Job adds these ACL entries, and revokes each one that leaves the list, whoever first added
+# it. Entries that were never listed stay. The ConfigMap NAME-granted records the list, and outlives
+# the release. The Job applies it only while tls.mode is peers or all. For example:
+#   - {principal: "jwt:system:serviceaccount:shop:api", role: write, topic: orders}
+#   - {principal: "cn:monitor", role: observe}
+# `quorumctl access grant --help` explains principals, roles and patterns.
+grants: []
+
+# The namespaces of applications, which must exist. Each gets the ConfigMap NAME-ca, and a Service
+# NAME that leads to this cluster. The NetworkPolicy admits their pods to the client port. The
+# Deployment NAME-ca updates each ConfigMap within 10 s of a change of the CA. For example: [shop]
+clientNamespaces: []
+
 backup:
-  # A CronJob backs up all topics to the claim NAME-backups, which outlives the release.
+  # A CronJob backs up all topics and ACL entries to the claim NAME-backups, which outlives the
+  # release.
   enabled: false
   # A disaster loses the records since the last completed run. "* * * * *" backs up each minute.
   # Runs never overlap: the next one waits, and further ones are skipped.
@@ -108,6 +125,7 @@ backup:
   # An existing claim to use instead of NAME-backups.
   existingClaim: ""
   # Suspends the CronJob, and starts the pod NAME-restore, which mounts the backups at /backups.
+  # `topics` and `grants` wait meanwhile, so that a new cluster takes no write before its restore.
   restorePod: false
 
 # Stops all nodes, and starts the pods NAME-recovery-N, which only mount their volumes.
@@ -120,7 +138,8 @@ networkPolicy:
   # A list of peers that may use the client port. auto: all pods of the namespace if `enabled` is
   # true, and otherwise everybody, because TLS and ACLs guard that port.
   clients: auto
-  # May use the HTTP port, with /metrics. monitoring.podMonitor needs this. For example:
+  # May use the HTTP port, with /metrics. With a policy, monitoring.podMonitor and the pods'
+  # prometheus.io annotations need this. For example:
   #   - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
   monitoring: []
 
@@ -143,10 +162,13 @@ tls:
   # release. The CA's key is discarded, so clients use tokens.
   # false: no TLS, so anyone who reaches a pod has full access.
   generate: true
+  # A Job from the CronJob NAME-rotate replaces the generated certificate and its CA in three steps,
+  # with this pause between them. The kubelet needs up to two minutes to update a pod's files.
+  rotationPause: 10m
   # A Secret with tls.crt, tls.key and ca.crt, as written by `quorumctl certs node --shared`.
   secretName: ""
-  # Has cert-manager create a CA and the Secret NAME-tls in this namespace. The CA lasts ten years,
-  # and the Certificate 90 days.
+  # Has cert-manager create and renew a CA and the Secret NAME-tls in this namespace. The CA lasts ten
+  # years, and the Certificate 90 days. The Deployment NAME-ca keeps the ConfigMap NAME-ca current.
   certManager: false
   # The first administrators, such as cn:admin. Applied only at bootstrap.
   # `kubectl exec NAME-1 -- quorumctl access grant` works without one.

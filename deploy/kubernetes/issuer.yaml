@@ -18,7 +18,7 @@ metadata:
     app.kubernetes.io/instance: "quorum"
     app.kubernetes.io/part-of: quorum
 rules:
-  # Kubernetes cannot limit `create` to one name.
+  # Kubernetes cannot limit a plain `create` to one name.
   - {apiGroups: [""], resources: [secrets, configmaps], verbs: [create]}
   - {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: [quorum-tls]}
   - {apiGroups: [""], resources: [configmaps], verbs: [get], resourceNames: [quorum-ca]}
@@ -40,7 +40,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: quorum-issuer-02bbe5f3
+  name: quorum-issuer-60513464
   labels:
     app.kubernetes.io/name: quorum-tools
     app.kubernetes.io/instance: "quorum"
@@ -77,7 +77,7 @@ spec:
       serviceAccountName: quorum-issuer
       containers:
         - name: quorumctl
-          command: ["quorumctl","certs","secret","quorum-tls","--config-map=quorum-ca","--cluster-id=quorum","--host=quorum.$(NAMESPACE).svc,quorum-any.$(NAMESPACE).svc","--kube-api=https://kubernetes.default.svc:443"]
+          command: ["quorumctl","certs","secret","quorum-tls","--config-map=quorum-ca","--cluster-id=quorum","--host=quorum,quorum.$(NAMESPACE),quorum.$(NAMESPACE).svc,quorum.$(NAMESPACE).svc.cluster.local,quorum-any,quorum-any.$(NAMESPACE),quorum-any.$(NAMESPACE).svc,quorum-any.$(NAMESPACE).svc.cluster.local,localhost,127.0.0.1","--kube-api=https://kubernetes.default.svc:443"]
           image: quorum:0.11.0
           imagePullPolicy: IfNotPresent
           securityContext:

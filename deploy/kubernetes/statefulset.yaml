@@ -32,9 +32,6 @@ spec:
         app.kubernetes.io/part-of: quorum
       annotations:
         kubectl.kubernetes.io/default-container: quorumd
-        prometheus.io/path: /metrics
-        prometheus.io/port: "7201"
-        prometheus.io/scrape: "true"
     spec:
       serviceAccountName: quorum
       terminationGracePeriodSeconds: 600

@@ -12,12 +12,14 @@ import case_report
 import history
 import manual
 import yaml
+from certificate_cases import CertificateTest
+from client_cases import GrantsTest, NamespacesTest
 from rendering import (ACCEPTED, DEPLOY, EVERYTHING, JWT, NO_TLS, OWN_JWT, PLAIN, PROMETHEUS,
-                       SECRET, by_name, helm, jobs, node_pod, pods, render, upgrade)
+                       RESTORING, SECRET, by_name, helm, jobs, node_pod, pods, render, upgrade)
 from tls_cases import DefaultsTest, TlsTest
 
 # The runner finds these cases among this module's names.
-__all__ = ["DefaultsTest", "TlsTest"]
+__all__ = ["CertificateTest", "DefaultsTest", "GrantsTest", "NamespacesTest", "TlsTest"]
 
 # Values that must be refused, each after the name that the error must contain.
 WRONG = [
@@ -139,10 +141,11 @@ class ChartTest(unittest.TestCase):
         self.assertEqual(by_name("---\n".join(fresh.values())), render({}, "--no-hooks"))
 
     def test_each_object_names_the_namespace_that_helm_got(self) -> None:
-        values = EVERYTHING | {"tls": {"certManager": True},
+        values = EVERYTHING | {"tls": {"certManager": True}, "clientNamespaces": [],
                                "monitoring": {"podMonitor": True, "rules": True, "dashboard": True}}
         for given, named in (("123", "123"), ("default", None)):
-            objects = render(values, "-n", given) | render({"recovery": True}, "-n", given)
+            objects = render(values, "-n", given)
+            objects |= render(RESTORING | {"recovery": True}, "-n", given)
             for key, found in objects.items():
                 self.assertEqual(found["metadata"].get("namespace"), named, key)
 
@@ -199,8 +202,8 @@ class ChartTest(unittest.TestCase):
                   "tolerations": [{"operator": "Exists"}], "priorityClassName": "high"}
         values = EVERYTHING | shared | {"commonLabels": {"team": "a"},
                                         "image": {"repository": "localhost:5000/q", "tag": "1"}}
-        found = pods(render(values) | render(values | {"recovery": True}))
-        self.assertEqual(len(found), 11)
+        found = pods(render(values) | render(values | RESTORING | {"recovery": True}))
+        self.assertEqual(len(found), 13)
         for pod in found.values():
             self.assertEqual({name: pod["spec"][name] for name in shared}, shared)
             self.assertEqual(pod["metadata"]["labels"]["team"], "a")
@@ -323,7 +326,8 @@ class ServicesTest(unittest.TestCase):
                               if spec.get("publishNotReadyAddresses")}, wanted | {"quorum-peers"})
 
     def test_jobs_find_unready_pods_and_the_test_takes_the_way_of_clients(self) -> None:
-        for (kind, name), pod in pods(render(EVERYTHING | PLAIN)).items():
+        objects = render(EVERYTHING | PLAIN) | render(RESTORING | PLAIN)
+        for (kind, name), pod in pods(objects).items():
             if kind != "StatefulSet":
                 address = "quorum:7101" if name == "quorum-test" else "quorum-peers:7101"
                 self.assertIn({"name": "QUORUM_BOOTSTRAP", "value": address},
@@ -367,7 +371,7 @@ class TuningTest(unittest.TestCase):
             self.assertEqual(self.flags({"tuning": tuning}),
                              [f"--{name}-ms={ms}" for name, ms in zip(names, times, strict=True)])
         (flag,) = self.flags({"tuning": "regions"})
-        self.assertIn(f"`{flag}`", (manual.ROOT / "docs/operations/sizing.md").read_text())
+        self.assertIn(f" {flag},", (DEPLOY / "chart/values.yaml").read_text())
 
     def test_extra_flags_come_last(self) -> None:
         flag = "--watermark-delay-ms=100"

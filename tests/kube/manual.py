@@ -10,6 +10,7 @@ import yaml
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = (ROOT / "deploy/README.md").read_text()
+CONNECT = "Connect a pod with its service account"
 # The values of a cluster without TLS.
 PLAIN = {"tls": {"generate": False}}
 # The values of nodes that reserve little. Two cores cannot hold the profiles of all stories.
@@ -46,7 +47,8 @@ def unpack_last_release(folder: Path) -> Path:
     return folder / "deploy"
 
 
-def example_values() -> dict[str, Any]:
-    (text,) = re.findall(r"^```yaml\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
+def example_values(title: str = "Install") -> dict[str, Any]:
+    section = PAGE.partition(f"\n## {title}\n")[2].partition("\n## ")[0]
+    (text,) = re.findall(r"^```yaml\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
     values: dict[str, Any] = yaml.safe_load(text)
     return values

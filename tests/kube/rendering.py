@@ -10,9 +10,10 @@ import manual
 import yaml
 
 DEPLOY = manual.ROOT / "deploy"
-# Turns on each optional object, except those of the recovery.
-EVERYTHING = {"topics": [{"name": "a"}], "backup": {"enabled": True, "restorePod": True},
-              "networkPolicy": {"enabled": True}}
+# Turns on each optional object of the release's namespace, except those of a restore or a recovery.
+EVERYTHING = {"topics": [{"name": "a"}], "backup": {"enabled": True},
+              "networkPolicy": {"enabled": True}, "clientNamespaces": ["default"]}
+RESTORING = {"backup": {"enabled": True, "restorePod": True}}
 SECRET = {"secretName": "keys"}
 NO_TLS = {"generate": False}
 PLAIN = manual.PLAIN
@@ -47,7 +48,7 @@ def pods(objects: Objects) -> Objects:
     for (kind, name), pod in objects.items():
         if kind == "CronJob":
             pod = pod["spec"]["jobTemplate"]
-        if kind in ("Pod", "Job", "CronJob", "StatefulSet"):
+        if kind in ("Pod", "Job", "CronJob", "Deployment", "StatefulSet"):
             found[kind, name] = pod["spec"].get("template", pod)
     return found
 

@@ -30,6 +30,14 @@ class Story:
         for event in self.turn_after:
             event.wait()
 
+    def admit_client(self) -> None:
+        """Starts deploy/client-pod.yaml beside the nodes, with grants that are in no values."""
+        principal = f"jwt:system:serviceaccount:{self.space.name}:client"
+        for role in ("write", "read"):
+            self.nodes.ctl(f"access grant {principal} {role} orders")
+        self.space.run("""kubectl apply -f deploy/client-pod.yaml
+                          kubectl wait --for=condition=Ready pod/client --timeout=4m""")
+
     def start_load(self, *, has_client: bool = False) -> Load:
         if not has_client:
             start_client(self.space, self.nodes.name)

@@ -3,8 +3,8 @@
 import unittest
 from typing import Any
 
-from rendering import (ACCEPTED, EVERYTHING, JWT, OWN_JWT, PLAIN, PROMETHEUS, SECRET, helm,
-                       install, jobs, node_pod, pods, render, upgrade)
+from rendering import (ACCEPTED, EVERYTHING, JWT, OWN_JWT, PLAIN, PROMETHEUS, RESTORING, SECRET,
+                       helm, install, jobs, node_pod, pods, render, upgrade)
 
 
 class DefaultsTest(unittest.TestCase):
@@ -27,7 +27,8 @@ class DefaultsTest(unittest.TestCase):
         for tls, generated in (({}, True), (SECRET, False), ({"certManager": True}, False),
                                (PLAIN["tls"], False), (absent, False)):
             values = {"tls": tls}
-            self.assertEqual([bool(jobs(values)), ("NetworkPolicy", "quorum") in render(values),
+            issues = any("issuer" in name for name in jobs(values))
+            self.assertEqual([issues, ("NetworkPolicy", "quorum") in render(values),
                               any("jwt" in flag for flag in self.flags(values))],
                              [generated] * 3, tls)
         self.assertIn("--insecure", self.flags({"tls": absent}))
@@ -45,7 +46,7 @@ class DefaultsTest(unittest.TestCase):
         self.assertEqual(self.admitted({"clients": [PROMETHEUS]}), {7101: [PROMETHEUS]})
         self.assertEqual(self.admitted({"clients": []}), {})
 
-    def test_only_the_job_reads_the_secret_and_nobody_changes_it(self) -> None:
+    def test_the_job_that_creates_the_secret_cannot_change_it(self) -> None:
         objects = render(EVERYTHING, release="shop")
         self.assertEqual(
             [(rule["verbs"], rule["resources"], rule.get("resourceNames"))
@@ -120,7 +121,8 @@ class TlsTest(unittest.TestCase):
         self.assertEqual(self.holders(EVERYTHING | PLAIN), set())
         for tls in ({}, SECRET):
             self.assertEqual(self.holders(EVERYTHING | {"tls": tls}),
-                             {"node", "topics", "backup", "restore", "resize", "test"})
+                             {"node", "topics", "backup", "resize", "test"})
+            self.assertIn("restore", self.holders(RESTORING | {"tls": tls}))
         self.assertEqual(self.holders({"tls": SECRET, "recovery": True}), {"node", "test"})
 
     def test_the_hook_of_the_first_step_reaches_nodes_without_tls(self) -> None:

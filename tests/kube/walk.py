@@ -10,8 +10,8 @@ import tempfile
 from pathlib import Path
 
 import manual
-from stories import (bad_pod, disasters, keys, manifests, outage, routine, secure, standard, trial,
-                     upgrade)
+from stories import (bad_pod, disasters, keys, life, manifests, outage, routine, secure, standard,
+                     trial, upgrade)
 from story import Story
 
 STORIES = {
@@ -28,6 +28,7 @@ STORIES = {
     "outage-tls": outage.tell_secured,
     "bad-pod": bad_pod.tell_plain,
     "bad-pod-tls": bad_pod.tell_secured,
+    "life": life.tell,
     "keys": keys.tell,
 }
 # This story runs alone, because its pauses are the measurement, and because it cordons the machine.
@@ -36,10 +37,10 @@ STORIES = {
 ALONE = "routine"
 # The others mostly wait, so several run at the same time. More would starve each other's nodes.
 AT_ONCE = len(os.sched_getaffinity(0)) + 2
-# This story restarts the apiserver, which would end the `kubectl exec` of all others.
-LAST = "keys"
+# These stories restart the apiserver, which would end the `kubectl exec` of all others.
+LAST = ("life", "keys")
 # These stories run every block of the manual.
-OF_THE_MANUAL = [name for name in STORIES if name not in (LAST, "bad-pod", "bad-pod-tls")]
+OF_THE_MANUAL = [name for name in STORIES if name not in ("keys", "bad-pod", "bad-pod-tls")]
 
 
 def tell(story: Story) -> None:
@@ -55,9 +56,9 @@ def arrange(stories: list[Story]) -> None:
             other.turn_after = [alone.ended]
     for earlier, later in zip(others, others[AT_ONCE:], strict=False):
         later.turn_after.append(earlier.ended)
-    for last in stories:
-        if last.space.name == LAST:
-            last.turn_after = [story.ended for story in stories if story is not last]
+    for place, last in enumerate(stories):
+        if last.space.name in LAST:
+            last.turn_after = [story.ended for story in stories[:place]]
 
 
 def main(names: list[str]) -> int:

@@ -24,9 +24,10 @@ Without them, as on cgroup v2, only the rendered chart is tested, and --story or
   --dns-cache=SECONDS  how long the cluster's DNS caches answers (default: 0)
   --quick              only the rendered chart and the story routine
   --story=NAME         only this story: routine, standard, disasters, secure, trial, upgrade,
-                       manifests, apply, adopt, outage, outage-tls, bad-pod, bad-pod-tls or keys;
-                       may be repeated
+                       manifests, apply, adopt, outage, outage-tls, bad-pod, bad-pod-tls, keys or
+                       life; may be repeated
   -- COMMAND...        run this in place of the tests, with kubectl and helm; for example: -- bash
+                       With --image, this builds nothing.
 TEXT
 }
 
@@ -45,7 +46,8 @@ while (($#)); do
     --dns-cache=*) dns_cache="${1#*=}" ;;
     --story=routine | --story=disasters | --story=secure | --story=trial | --story=apply | \
       --story=adopt | --story=outage | --story=outage-tls | --story=bad-pod | \
-      --story=bad-pod-tls | --story=keys | --story=standard | --story=upgrade | --story=manifests)
+      --story=bad-pod-tls | --story=keys | --story=standard | --story=upgrade | \
+      --story=manifests | --story=life)
       stories+=("${1#*=}")
       ;;
     --) command=("${@:2}") && break ;;
@@ -88,7 +90,7 @@ take_quorumctl() {
 add_last_release() {
   local root="${scratch}/old" recorded=(tests/releases/*/source.tar.gz) programs version
   [[ " ${stories[*]:-apply} " =~ \ (upgrade|apply|adopt|outage|outage-tls)\  ]] || return 0
-  ((${#quick[@]} == 0)) || return 0
+  ((${#quick[@]} + ${#command[@]} == 0)) || return 0
   programs="$(tools/dev/programs_of.sh "$(basename "${recorded[0]%/*}")")"
   version="$("${programs}/quorumd" --version | cut -d' ' -f2)"
   install -d "${root}" "${root}/usr"

@@ -24,6 +24,7 @@
   {{- end -}}
 {{- end -}}
 {{- include "quorum.checkTopics" . -}}
+{{- include "quorum.checkGrants" . -}}
 {{- include "quorum.checkOwnFields" . -}}
 {{- include "quorum.checkTls" . -}}
 {{- include "quorum.checkTuningStep" . -}}
@@ -38,6 +39,28 @@
   {{- $_ := set $seen .name true -}}
   {{- if gt (int .replicas) (int $.Values.replicas) -}}
     {{- fail (printf "topics[%d].replicas: %q cannot have %d replicas on %d nodes; lower it, or raise replicas" $place .name (int .replicas) (int $.Values.replicas)) -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{- define "quorum.checkGrants" -}}
+{{- if and .Values.grants (not (include "quorum.tlsSecret" .)) -}}
+  {{- fail "grants: without TLS everybody has full access; remove this value, or set tls.generate, tls.secretName or tls.certManager" -}}
+{{- end -}}
+{{- if and .Values.grants (not (include "quorum.hasRoles" .)) -}}
+  {{- fail "grants: the Job needs a Role to record them; set mark.enabled, or use quorumctl access apply" -}}
+{{- end -}}
+{{- $tokens := or (include "quorum.kubeJwt" .) .Values.tls.jwt.keysConfigMap -}}
+{{- range $place, $grant := .Values.grants -}}
+  {{- $forTopics := has .role (list "read" "write" "fence" "manage") -}}
+  {{- if and $forTopics (not .topic) -}}
+    {{- fail (printf "grants[%d].topic: the role %s needs a topic, or \"*\" for all topics" $place .role) -}}
+  {{- else if and .topic (not $forTopics) -}}
+    {{- fail (printf "grants[%d].topic: the role %s holds for the whole cluster; remove the topic" $place .role) -}}
+  {{- else if and (contains "/" (.topic | default "")) (not (has .role (list "read" "write"))) -}}
+    {{- fail (printf "grants[%d].role: a prefix takes only read or write" $place) -}}
+  {{- else if and (hasPrefix "jwt:" .principal) (not $tokens) -}}
+    {{- fail (printf "grants[%d].principal: the nodes accept no JWTs; set tls.jwt.kubernetes=true, or tls.jwt.keysConfigMap" $place) -}}
   {{- end -}}
 {{- end -}}
 {{- end }}

@@ -57,6 +57,16 @@ app.kubernetes.io/part-of: quorum
 {{ .Values.clusterId | default (include "quorum.name" .) }}
 {{- end }}
 
+{{/* The value is absent after --reuse-values from an older chart. */}}
+{{- define "quorum.domain" -}}
+{{ .Values.clusterDomain | default "cluster.local" }}
+{{- end }}
+
+{{/* Not empty unless the values say that the installer cannot create a Role. */}}
+{{- define "quorum.hasRoles" -}}
+{{ if or .Values.mark.enabled (include "quorum.generates" .) }}true{{ end }}
+{{- end }}
+
 {{- define "quorum.backupClaim" -}}
 {{ .Values.backup.existingClaim | default (printf "%s-backups" (include "quorum.name" .)) }}
 {{- end }}

@@ -81,6 +81,9 @@ limits: {memory: 1Gi}
 The spec of a pod that runs one command. Takes a dict:
   root      the context of the chart
   command   a list of words
+  commands  in place of `command`: a dict of such lists, by the name of each one's container
+  env       optional: a list of further variables
+  daemon    optional: the command never ends
   service   optional: the Service at which quorumctl finds the nodes; default: that of all pods
   volume    optional: the source of a volume, which the pod has at `path`
   resources optional: in YAML; default: jobResources
@@ -93,36 +96,17 @@ The spec of a pod that runs one command. Takes a dict:
 {{ include "quorum.pod" .root }}
 affinity:
   {{- include "quorum.nodeAffinity" .root | nindent 2 }}
-restartPolicy: Never
+restartPolicy: {{ if .daemon }}Always{{ else }}Never{{ end }}
 {{- with .account }}
 serviceAccountName: {{ . }}
 {{- end }}
 containers:
-  - name: {{ first .command }}
-    command: {{ toJson .command }}
-    {{- include "quorum.container" .root | nindent 4 }}
-    env:
-      - name: QUORUM_BOOTSTRAP
-        value: {{ .service | default (printf "%s-peers" (include "quorum.name" .root)) }}:{{ include "quorum.dialPort" .root }}
-      {{- if .account }}
-      - name: NAMESPACE
-        valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-      {{- end }}
-      {{- if $tls }}
-      {{- include "quorum.callAsNode" .root | nindent 6 }}
-      {{- end }}
-    resources: {{- .resources | default (toYaml .root.Values.jobResources) | nindent 6 }}
+{{- range $container, $command := or .commands (dict (first .command) .command) }}
+  - name: {{ $container }}
+    command: {{ toJson $command }}
+    {{- include "quorum.toolContainer" $ | nindent 4 }}
+{{- end }}
 {{- if or .volume .account $tls }}
-    volumeMounts:
-      {{- if .account }}
-      {{- include "quorum.accountMount" . | nindent 6 }}
-      {{- end }}
-      {{- if .volume }}
-      - {name: files, mountPath: {{ .path }}}
-      {{- end }}
-      {{- if $tls }}
-      {{- include "quorum.tlsMount" .root | nindent 6 }}
-      {{- end }}
 volumes:
   {{- if .account }}
   {{- include "quorum.accountVolume" . | nindent 2 }}
@@ -133,6 +117,38 @@ volumes:
   {{- end }}
   {{- if $tls }}
   {{- include "quorum.tlsVolume" . | nindent 2 }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Takes the dict of "quorum.toolPod". */}}
+{{- define "quorum.toolContainer" -}}
+{{- $tls := and (include "quorum.dialsTls" .root) (not .offline) -}}
+{{ include "quorum.container" .root }}
+env:
+  - name: QUORUM_BOOTSTRAP
+    value: {{ .service | default (printf "%s-peers" (include "quorum.name" .root)) }}:{{ include "quorum.dialPort" .root }}
+  {{- if .account }}
+  - name: NAMESPACE
+    valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+  {{- end }}
+  {{- if $tls }}
+  {{- include "quorum.callAsNode" .root | nindent 2 }}
+  {{- end }}
+  {{- with .env }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+resources: {{- .resources | default (toYaml .root.Values.jobResources) | nindent 2 }}
+{{- if or .volume .account $tls }}
+volumeMounts:
+  {{- if .account }}
+  {{- include "quorum.accountMount" . | nindent 2 }}
+  {{- end }}
+  {{- if .volume }}
+  - {name: files, mountPath: {{ .path }}}
+  {{- end }}
+  {{- if $tls }}
+  {{- include "quorum.tlsMount" .root | nindent 2 }}
   {{- end }}
 {{- end }}
 {{- end }}

@@ -24,6 +24,33 @@
 {{ if or (eq (toString .Values.networkPolicy.enabled) "true") (include "quorum.defaultPolicy" .) }}true{{ end }}
 {{- end }}
 
+{{/*
+Takes (list ROOT NAMESPACE), and gives the DNS names under which clients reach the nodes, with commas.
+The last one is for a port-forward.
+*/}}
+{{- define "quorum.hosts" -}}
+{{- $root := first . -}}
+{{- $name := include "quorum.name" $root -}}
+{{- range $service := list $name (printf "%s-any" $name) -}}
+{{ $service }},{{ $service }}.{{ last $ }},{{ $service }}.{{ last $ }}.svc,{{ $service }}.{{ last $ }}.svc.{{ include "quorum.domain" $root }},
+{{- end -}}
+localhost
+{{- end }}
+
+{{/* Takes (list ROOT VERB), and gives the words of `quorumctl certs VERB` for the Secret, as JSON. */}}
+{{- define "quorum.secretCommand" -}}
+{{- $root := first . -}}
+{{ list "quorumctl" "certs" (last .) (include "quorum.tlsSecret" $root) (printf "--config-map=%s-ca" (include "quorum.name" $root)) | toJson }}
+{{- end }}
+
+{{/* The same for a verb that issues the certificate. */}}
+{{- define "quorum.issuingCommand" -}}
+{{- $root := first . -}}
+{{- $id := printf "--cluster-id=%s" (include "quorum.clusterId" $root) -}}
+{{- $hosts := printf "--host=%s,127.0.0.1" (include "quorum.hosts" (list $root "$(NAMESPACE)")) -}}
+{{ concat (include "quorum.secretCommand" . | fromJsonArray) (list $id $hosts (printf "--kube-api=%s" $root.Values.mark.apiServer)) | toJson }}
+{{- end }}
+
 {{/* The name that identifies the certificate which all nodes share. */}}
 {{- define "quorum.nodeName" -}}
 {{ .Values.tls.peerNames | default list | first | default (printf "urn:quorum:%s:nodes" (include "quorum.clusterId" . | urlquery)) }}

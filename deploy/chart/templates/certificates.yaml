@@ -45,9 +45,10 @@ spec:
   commonName: {{ $name }}
   uris: [{{ include "quorum.nodeName" . | quote }}]
   dnsNames:
-    - quorum
-    - {{ $name }}.{{ .Release.Namespace }}.svc
-    - {{ $name }}-any.{{ .Release.Namespace }}.svc
+    {{- range printf "quorum,%s" (include "quorum.hosts" (list . .Release.Namespace)) | splitList "," | uniq }}
+    - {{ quote . }}
+    {{- end }}
+  ipAddresses: [127.0.0.1]
   usages: [digital signature, server auth, client auth]
   duration: 2160h
   privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}

@@ -29,6 +29,13 @@ spec:
       from:
         - podSelector: {}
     {{- end }}
+    {{- if and .Values.clientNamespaces (or (kindIs "slice" $clients) (not (include "quorum.defaultPolicy" .))) }}
+    - ports: [{port: 7101}]
+      from:
+        {{- range .Values.clientNamespaces }}
+        - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ quote . }}}}
+        {{- end }}
+    {{- end }}
     {{- with .Values.networkPolicy.monitoring }}
     - ports: [{port: 7201}]
       from: {{- toYaml . | nindent 8 }}

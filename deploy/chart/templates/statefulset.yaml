@@ -36,7 +36,10 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
       annotations:
-        {{- $own := dict "prometheus.io/scrape" "true" "prometheus.io/port" "7201" "prometheus.io/path" "/metrics" "kubectl.kubernetes.io/default-container" "quorumd" }}
+        {{- $own := dict "kubectl.kubernetes.io/default-container" "quorumd" }}
+        {{- if or .Values.networkPolicy.monitoring (not (include "quorum.hasPolicy" .)) }}
+        {{- $own = merge $own (dict "prometheus.io/scrape" "true" "prometheus.io/port" "7201" "prometheus.io/path" "/metrics") }}
+        {{- end }}
         {{- mergeOverwrite $own (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       serviceAccountName: {{ $name }}

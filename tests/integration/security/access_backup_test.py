@@ -46,8 +46,8 @@ class AccessBackupTest(SecuredCase):
                          list(ENTRIES[:3]))
         self.assertRegex(done.stderr, r"(?s)access grant .*cn:former admin.*token create .*ci")
         after = self.json("access list")
-        self.assertEqual({grant["principal"] for grant in after["grants"]},
-                         {grant["principal"] for grant in before["grants"]} | {"cn:shop", "token:ci"})
+        old, new = ({grant["principal"] for grant in lists["grants"]} for lists in (before, after))
+        self.assertEqual(new, old | {"cn:shop", "token:ci"})
         self.assertEqual((after["topicQuotas"], after["quotas"][0]["callsMax"]),
                          (before["topicQuotas"], 5))
         self.assertNotIn("done: ", self.ctl(f"restore --from={self.saved} --grants").stdout)

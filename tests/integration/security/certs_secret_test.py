@@ -87,7 +87,7 @@ class SecretTest(SecretCase):
 
     def test_a_kept_certificate_names_the_hosts_that_it_lacks(self) -> None:
         self.assertEqual(self.ctl(self.line).stderr, "")
-        self.assertIn("lacks the names localhost;", self.ctl(f"{self.line} --host=localhost").stderr)
+        self.assertIn("the names localhost;", self.ctl(f"{self.line} --host=localhost").stderr)
 
     def test_bad_input_creates_nothing(self) -> None:
         self.refuses(self.line.replace(" tls ", " ../tls "), 2, "lower-case")

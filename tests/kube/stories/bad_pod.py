@@ -37,7 +37,7 @@ def tell_secured(story: Story) -> None:
         write_values(story)
         space.follow("Make the certificates")
         space.follow("Install with your certificate")
-        space.follow("Connect a pod with its service account")
+        story.admit_client()
     survive(story)
 
 

@@ -87,5 +87,6 @@ def rotate_key(space: Namespace) -> None:
     keys.write_text(space.run("openssl ecparam -name prime256v1 -genkey -noout") + keys.read_text())
     os.kill(int((state / "apiserver.pid").read_text()), signal.SIGKILL)
     ask = "kubectl get --raw /readyz && kubectl get --raw /openid/v1/jwks"
-    wait_until("the apiserver publishes both keys",
-               lambda: space.attempt(ask).stdout.count('"kid"') == 2)
+    count = keys.read_text().count("BEGIN")
+    wait_until("the apiserver publishes all keys",
+               lambda: space.attempt(ask).stdout.count('"kid"') == count)

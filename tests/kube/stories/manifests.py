@@ -3,7 +3,7 @@
 import time
 
 import manual
-from namespace import expect, wait_until
+from namespace import expect
 from stories import secure, upgrade
 from story import Story
 
@@ -23,7 +23,7 @@ def tell_new(story: Story) -> None:
             space.follow("Without Helm")
         nodes.await_whole(3)
         nodes.ctl("topic create orders --partitions=6")
-        space.follow("Connect a pod with its service account")
+        story.admit_client()
         story.start_load(has_client=True)
     with story.step("scale.sh: 3 to 4 to 3 nodes"):
         space.refused(f"deploy/scale.sh {space.name} 2", "usage")
@@ -56,8 +56,7 @@ def tell_apply(story: Story) -> None:
     with story.step("a jump to TLS halts at the highest pod"):
         before = nodes.uids()
         space.run(f"{RENDER} && kubectl apply -f deploy/kubernetes/")
-        wait_until("pod 3 runs with TLS", lambda: space.attempt(
-            "kubectl exec quorum-3 -- quorumctl certs check /etc/quorum-tls").returncode == 0)
+        space.await_log("quorum-3", "belongs to a cluster without TLS")
         time.sleep(WATCH_SECONDS)
         expect(nodes.ready() == {1, 2} and len(before & nodes.uids()) == 2, "the update goes on")
     with story.step("undo the jump, and upgrade"):

@@ -40,7 +40,7 @@ def tell_secured(story: Story) -> None:
         space.follow("Make the certificates")
         install = manual.blocks()["Install with your certificate", 0].commands
         space.run(install.replace("deploy/chart", f"{old}/chart"))
-        space.follow("Connect a pod with its service account")
+        story.admit_client()
     survive(story, f"{UPGRADE} --reuse-values")
 
 

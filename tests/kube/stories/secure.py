@@ -20,7 +20,7 @@ def tell(story: Story) -> None:
         nodes.await_whole(3)
     story.await_turn()
     with story.step("a pod calls with the token of its service account"):
-        space.follow("Connect a pod with its service account")
+        story.admit_client()
         load = story.start_load(has_client=True)
     with story.step("only grants open the client port"):
         check_grants(story)
@@ -85,7 +85,7 @@ def renew(story: Story) -> None:
     space, nodes = story.space, story.nodes
     file = space.folder / "pki/nodes/tls.crt"
     old = file.read_text()
-    space.follow("Renew the certificate")
+    space.follow("Renew the certificate", 1)
     expect(file.read_text() != old, "the certificate is the same")
     new = ssl.PEM_cert_to_DER_cert(file.read_text())
     before = nodes.pods()

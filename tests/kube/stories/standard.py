@@ -27,8 +27,8 @@ def tell(story: Story) -> None:
         space.refused(f"{CLIENT} read hello:0", "ACCESS_DENIED")
     with story.step("a stranger's pod is denied"):
         deny_stranger(story)
-    with story.step("clients connect as the manual says"):
-        space.follow("Connect a pod with its service account")
+    with story.step("a pod and a machine connect"):
+        story.admit_client()
         story.start_load(has_client=True)
         space.follow("Connect from your machine")
     credentials = space.run(CREDENTIALS)
