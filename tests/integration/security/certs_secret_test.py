@@ -177,17 +177,21 @@ class RotateTest(SecretCase):
         self.assert_replaced(kept=other)
 
     def test_a_failure_at_any_write_is_resumed(self) -> None:
-        def allow_one_write(method: str) -> None:
-            self.note_state()
-            if method == "PATCH":
-                self.api.forbidden.add("PATCH")
-
-        self.api.after = allow_one_write
         # Three updates of the Secret, and two of each ConfigMap.
-        for code in [1] * 6 + [0]:
+        for failing in range(1, 8):
+            def refuse_from_then_on(_: str, failing: int = failing) -> None:
+                if self.api.requests.count("PATCH") == failing:
+                    self.api.forbidden.add("PATCH")
+
+            self.api.requests.clear()
+            self.states.clear()
+            self.first = self.files()
+            self.api.before = refuse_from_then_on
+            self.ctl(self.rotate, 1)
+            self.api.before = lambda _: None
             self.api.forbidden.clear()
-            self.ctl(self.rotate, code)
-        self.assert_replaced()
+            self.ctl(self.rotate)
+            self.assert_replaced()
 
     def test_no_step_is_taken_before_its_pause_or_after_another_runs_step(self) -> None:
         process = self.spawn(self.rotate.replace("=1ms", "=3s"))
