@@ -77,11 +77,13 @@ class AuditTest(SecuredCase):
         with self.cluster.channel(1, token=token) as channel:
             call(channel, "Commit",
                  **commit(1, topic="cfg", conditions=[{"key": "k", "if_value": "hidden"}]))
+            call(channel, "Key.Txn", topic="cfg", conditions=[{"key": "k", "if_value": "hidden"}],
+                 puts=[{"key": "k", "value": "hidden"}])
         self.ctl(f"put cfg k hidden {app}")
         for line in ("put cfg k hidden --if-value=hidden", "list cfg", "watch cfg",
                      "lock cfg k -- true", "history cfg"):
             self.refuses(line.replace("cfg", f"cfg {app}"), 7, "role read")
-        for method in ("Commit", "Txn", "List", "Watch", "History"):
+        for method in ("Commit", "Txn", "Lock", "List", "Watch", "History"):
             line = self.line(method)
             self.assertEqual((line["principal"], line["outcome"]), ("token:app", "ACCESS_DENIED"))
         self.assertNotIn("hidden", Path(self.cluster.log(1)).read_text(encoding="utf-8"))
