@@ -29,6 +29,7 @@ _GATE = [
     "security/prefix_rights_test",
     "security/rights_test",
     "security/security_policy_test",
+    "security/stub_rights_test",
     "security/tls_cluster_test",
 ]
 

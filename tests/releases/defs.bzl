@@ -23,13 +23,13 @@ _PROGRAMS = [
     "//client/quorumctl",
 ]
 
-def _python_test(name, programs, tags = []):
+def _python_test(name, programs, tags = [], names_release = True):
     native.sh_test(
         name = name,
         size = "large",
         timeout = "eternal",
         srcs = ["//tests/releases:run.sh"],
-        args = [name + ".py", native.package_name().split("/")[-1]] +
+        args = [name + ".py"] + ([native.package_name().split("/")[-1]] if names_release else []) +
                ["$(location %s)" % program for program in programs],
         data = programs + native.glob(["*"], exclude = ["BUILD.bazel"]) + ["//tests/releases:scripts"],
         tags = ["block-network", "integration"] + tags,
@@ -62,4 +62,5 @@ def release_tests():
     _python_test("data_test", _PROGRAMS + loopback + faults, tags = ["default"])
     if native.package_name().endswith("/" + NEWEST):
         _python_test("interface_test", _PROGRAMS + loopback, tags = ["gate"])
+        _python_test("stub_calls_test", _PROGRAMS, names_release = False)
         _python_test("examples_test", _PROGRAMS[:1] + [_cpp_example(path) for path in _CPP_EXAMPLES])

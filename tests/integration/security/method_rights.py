@@ -62,6 +62,9 @@ CALLS: list[tuple[str, dict[str, Any], set[str]]] = [
          READERS & WRITERS),
         ("Key.Txn", {**PUTS, "conditions": [{"key": "k", **condition}]}, READERS & WRITERS))),
     ("AwaitTurn", KEY, READERS & WRITERS),
+    ("Key.Lock", KEY, READERS & WRITERS),
+    # stub_rights_test.py has the rights on two topics.
+    ("Consume", {"topic": "orders", "group": "orders"}, READERS),
     ("Append", record("orders"), WRITERS),
     ("AppendBatch", batch("orders"), WRITERS),
     ("AppendStream", batch("orders"), WRITERS),

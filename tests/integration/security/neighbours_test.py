@@ -74,6 +74,8 @@ def requests_of(method: str, topic: str) -> list[dict[str, Any]]:
     if method == "Key.Batch":
         return [{"operations": [{"get": {"topic": topic, "key": key}}
                                 for key in ("acme/b", "bolt/password0")]}]
+    if method == "Consume":
+        return [common | {"group": name} for name in (topic, "other")]
     if method == "TailMany":
         return [{"add": [{"id": 1, "tail": {"topic": topic, "partition": 0, "earliest": True}}]}]
     return [common, *(common | key for key in keys)]

@@ -71,7 +71,8 @@ def swaps_of(key: str) -> list[Request]:
     return [request for one in ({"key": key}, {"binary_key": key.encode()}) for request in (
         *(("Key.Put", {**one, "value": "v", **condition}) for condition in CONDITIONS),
         *(("Key.Delete", one | condition) for condition in CONDITIONS),
-        ("AwaitTurn", {**one, "timeout": {}}))]
+        ("AwaitTurn", {**one, "timeout": {}}),
+        ("Key.Lock", {**one, "wait": {}}))]
 
 
 class PrefixRightsTest(TenantCase):
