@@ -62,8 +62,8 @@ class AlarmsTest(unittest.TestCase):
                  if path.stem not in ("node", "observer", "voter")
                  for name, types in re.findall(r"\n  rpc (\w+)([^;{]*)", path.read_text())}
         self.assertIn("quorum.v1.KeyService/Put", unary)
-        # Like a stream, it lasts for as long as its caller waits, so its p99 says nothing.
-        unary["quorum.v1.TurnService/AwaitTurn"] = False
+        # Like a stream, these last for as long as their caller waits, so their p99 says nothing.
+        unary["quorum.v1.TurnService/AwaitTurn"] = unary["quorum.v1.KeyService/Lock"] = False
         for name, is_unary in unary.items():
             self.assertTrue(shows("Calls by method and code", name), name)
             self.assertEqual(shows("Call by method, p99", name), is_unary, name)
