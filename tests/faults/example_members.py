@@ -1,6 +1,5 @@
 """Cases for the members of client/examples. polyglot_test.py builds these programs."""
 
-import itertools
 import pathlib
 import re
 
@@ -21,16 +20,16 @@ def in_cpp(scene: Scene) -> None:
     group.check_counts()
 
 
-def in_java_and_node(scene: Scene) -> None:
-    """The members in Java and Node.js print only `own P TOKEN` and `end P TOKEN`, and put their id
-    and token into each partition that they get."""
+def in_java(scene: Scene) -> None:
+    """The member prints only `own P TOKEN` and `end P TOKEN`, and puts its id and token into each
+    partition that it gets."""
     page = pathlib.Path(ROOT, "client/examples/README.md").read_text()
-    programs = itertools.cycle(re.findall(r"(?m)^    (.*) \$nodes orders (?:first|second)$", page))
+    (program,) = re.findall(r"(?m)^    (.*) \$nodes orders first$", page)
     cluster = scene.cluster()
-    group = scene.group(4, cluster=cluster, topic="stubs")
+    group = scene.group(4, cluster=cluster, topic="signed")
 
     def join(name: str) -> Driver:
-        words = [*next(programs).split(), group.nodes, group.topic, name]
+        words = [*program.split(), group.nodes, group.topic, name]
         return group.adopt(Driver(words, name, name))
 
     def share(*members: Driver) -> None:
@@ -41,18 +40,18 @@ def in_java_and_node(scene: Scene) -> None:
                 group.wait("the owner signs", lambda: any(
                     entry.value == signature for entry in group.log(partition)))
 
-    java = join("java")
-    share(java)
-    node = join("node")
-    share(java, node)
-    before = [java.lines[:], node.lines[:]]
+    first = join("first")
+    share(first)
+    second = join("second")
+    share(first, second)
+    before = [first.lines[:], second.lines[:]]
     cluster.kill(group.leader(0))
     cluster.start()
     group.rejoined()
-    scene.assertEqual([java.lines, node.lines], before)
-    java.must_run = node.must_run = False
-    heirs = [join("java"), join("node")]
-    scene.assertEqual([java.wait(), node.wait()], [1, 1])
+    scene.assertEqual([first.lines, second.lines], before)
+    first.must_run = second.must_run = False
+    heirs = [join("first"), join("second")]
+    scene.assertEqual([first.wait(), second.wait()], [1, 1])
     share(*heirs)
     heirs[0].kill()
     share(heirs[1])

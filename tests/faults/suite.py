@@ -32,6 +32,7 @@ import pace_cases  # noqa: E402, F401
 import reader_cases  # noqa: E402, F401
 import slow_cases  # noqa: E402, F401
 import storm  # noqa: E402
+import stub_cases  # noqa: E402, F401
 import watch_cases  # noqa: E402, F401
 import window_cases  # noqa: E402, F401
 from network import Cluster  # noqa: E402

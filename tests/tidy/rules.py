@@ -167,7 +167,7 @@ def _is_written(source):
     """Whether people wrote this code."""
     if source.path.endswith(".pb.go"):
         return False
-    endings = (".go", ".java", ".js", ".py", ".sh")
+    endings = (".go", ".java", ".js", ".py", ".rs", ".sh", ".ts")
     return source.is_cpp or source.path.endswith(endings) or source.path == "dev"
 
 

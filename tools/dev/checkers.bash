@@ -44,18 +44,20 @@ check_eslint() {
     --max-warnings=0 -- "$@"
 }
 
-# check_typescript FOLDER [FLAG...]: checks the JSDoc types of the files in its tsconfig.json.
+# check_typescript FOLDER: checks the types of the files in its tsconfig.json.
 check_typescript() {
   local modules
   modules="$(tools/install/npm_tools.sh)/node_modules" || return 1
   "${modules}/.bin/tsc" --project "$@"
 }
 
-# The examples' packages have the types of gRPC and of Node.js.
-check_node_examples() {
-  local modules
-  modules="$(tools/install/npm_tools.sh client/examples/node)/node_modules" || return 1
-  check_typescript client/examples/node --typeRoots "${modules}/@types,${modules}"
+# ESLint's parser for TypeScript does not support the compiler's version, so oxlint has its place.
+check_node_example() {
+  local modules folder
+  modules="$(tools/install/npm_tools.sh)/node_modules" || return 1
+  folder="$(tools/install/node_jobs.sh)" || return 1
+  check_typescript "${folder}" &&
+    "${modules}/.bin/oxlint" --deny-warnings --deny=suspicious client/examples/node/jobs.ts
 }
 
 # go_findings FOLDER TARGET NAMES COMMAND...: runs a checker in a folder, and keeps the findings

@@ -103,7 +103,7 @@ check_new_files() {
   check "go vet, the Go client" check_go_client
   check_new eslint check_eslint '\.[cm]?js$'
   check "tsc, the page of the console" check_typescript client/quorumctl/console
-  check "tsc, the examples in Node.js" check_node_examples
+  check "tsc and oxlint, the example in TypeScript" check_node_example
   check_new clang-tidy check_clang_tidy '\.(cc|h)$'
 }
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# ./dev polyglot [--bin=DIR] [--faults [ARGUMENT...]]: tests client programs in five languages with
+# ./dev polyglot [--bin=DIR] [--faults [ARGUMENT...]]: tests client programs in each language with
 # a cluster whose leaders are killed. Their libraries come from the package registry of each
 # language. Also tests the Java library, grpcurl and `buf curl`, and runs the fault suite of
 # tests/faults. The last line is "N passed, N failed".
@@ -25,7 +25,7 @@ fi
 use python
 (($# > 0)) ||
   exec python3 -B tools/dev/stages.py python-client java-client java-package polyglot
-install_packages haproxy iproute2
+install_packages haproxy iproute2 jq
 use_bazel
 use go python
 build_programs //tests/faults:driver //tests/faults:planted_driver

@@ -23,7 +23,7 @@ _PARTS = {name: re.compile(pattern) for name, pattern in {
     # The wheel contains the README.
     "python": r"client/python/",
     # The README has the commands that build them. Bazel's tests use the other examples.
-    "examples": r"client/examples/(README\.md$|(go|java|node|patroni)/(?!.*\.md$))",
+    "examples": r"client/examples/(README\.md$|(go|grpcurl|java|node|patroni|rust)/(?!.*\.md$))",
     "deploy": r"deploy/(?!README\.md$)",
     "github": r"\.github/",
     "linters": r"(ruff\.toml|\.clang-format|\.clang-tidy|tools/dev/eslint\.config\.cjs)$",

@@ -178,6 +178,12 @@ polyglot() {
     "${npm}/node_modules/.bin/buf" "${QUORUMCTL}"
 }
 
+check_rust_example() {
+  check rustfmt tools/install/rust_jobs.sh fmt --check
+  check clippy tools/install/rust_jobs.sh clippy --locked -- --deny=warnings
+  report
+}
+
 command_line() {
   local counts
   counts="$(mktemp)"

@@ -16,7 +16,7 @@ has passed runs again when its inputs change, or with CI=true.
   --gate             what .ci/run runs: also lint, and the tests of acknowledged data, access and
                      the libraries
   --all              also more seeds, all tests with real processes, the manual's commands, the
-                     packages, the clients in five languages, and Kubernetes
+                     packages, the clients in all languages, and Kubernetes
   --without-default  with --all: leave out what ./dev test has run
   STAGE              only these stages or tiers of tools/dev/stages.txt
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Prints the folder with buf, buildifier, eslint and tsc, in the versions of package-lock.json.
+# Prints the folder with buf, buildifier, the linters and tsc, in the versions of package-lock.json.
 # If they are missing, installs them first. With an argument, it does so for that folder's packages.
 set -euo pipefail
 # shellcheck source=tools/dev/common.bash

@@ -1,19 +1,17 @@
-# buf generate --template client/examples/node/buf.gen.yaml
-#
-# Makes stubs with types, for TypeScript. A program in JavaScript needs no stubs; see quorum_log.js.
+# `npm run generate` makes the typed stubs with this template.
 version: v2
-inputs:
-  - directory: .
-    exclude_paths:
-      - proto/google
+clean: true
 plugins:
-  - local: [npx, --yes, --package=ts-proto@2.23.11, protoc-gen-ts_proto]
-    out: gen/node
+  - local: node_modules/.bin/protoc-gen-ts_proto
+    out: gen
     opt:
       - env=node
       - esModuleInterop=true
-      - forceLong=bigint
       - outputServices=grpc-js
-    # Each program needs its own copy of these types.
+      # The ids of producers and topics do not fit a number.
+      - forceLong=bigint
+      # Node.js only strips types, so it needs full file names, and has no enums.
+      - importSuffix=.ts
+      - enumsAsLiterals=true
     include_imports: true
     include_wkt: true

@@ -1,5 +1,5 @@
-"""Runs the programs of client/examples/README.md, "Keys in five languages". polyglot_test.py builds
-them, and provides the cluster."""
+"""Runs the programs of client/examples/README.md, "Keys". polyglot_test.py builds them, and
+provides the cluster."""
 
 import os
 import pathlib
@@ -13,8 +13,8 @@ from generated_stubs import ROOT
 from local_cluster import wait_until
 
 README = pathlib.Path(ROOT, "client/examples/README.md").read_text()
-SECTION = README.split("\n## Keys in five languages\n")[1].split("\n## ")[0]
-COMMANDS = dict(zip(["C++", "Go", "Java", "Node.js", "Python"],
+SECTION = README.split("\n## Keys\n")[1].split("\n## ")[0]
+COMMANDS = dict(zip(["C++", "Go", "Java", "Python"],
                     re.findall(r"(?m)^    (.*) \$nodes cfg$", SECTION), strict=True))
 
 
@@ -67,9 +67,6 @@ class Cases(unittest.TestCase):
 
     def test_java(self):
         self.check("Java")
-
-    def test_node(self):
-        self.check("Node.js")
 
     def test_python(self):
         self.check("Python")

@@ -1,4 +1,4 @@
-"""Tests the example programs in five languages with a cluster whose leaders are killed, and
+"""Tests the example programs in each language with a cluster whose leaders are killed, and
 whose voters change. The commands of client/examples/README.md build the programs. Also tests them
 with TLS, and the Go module, the generated stubs, grpcurl and `buf curl`. Runs the fault suite of
 the client libraries.
@@ -23,7 +23,6 @@ import case_report
 import generated_stubs
 import go_client_cases
 import key_example_cases
-import node_commit_cases
 import scripted_log
 import stub_helper_cases
 import stub_key_cases
@@ -44,7 +43,7 @@ ROOT = generated_stubs.ROOT
 SCRATCH = tempfile.TemporaryDirectory()
 generated_stubs.make(os.path.join(SCRATCH.name, "stubs"))
 CLUSTER = LocalCluster(QUORUMD, SCRATCH.name)
-LANGUAGES = ["C++", "Java", "Go", "Python", "Node.js"]
+LANGUAGES = ["C++", "Java", "Go", "Python"]
 BUILDER = concurrent.futures.ThreadPoolExecutor(2)
 
 
@@ -120,9 +119,6 @@ class ControllerTest(unittest.TestCase):
     def test_java(self):
         self.run_controller("Java")
 
-    def test_node(self):
-        self.run_controller("Node.js")
-
     def test_python(self):
         self.run_controller("Python")
 
@@ -168,19 +164,19 @@ class ControllerTest(unittest.TestCase):
 
     def test_records_that_are_gone_are_an_error(self):
         # The libraries for C++ and Java have tests of their own.
-        for language in ("Go", "Node.js", "Python"):
+        for language in ("Go", "Python"):
             with self.subTest(language):
                 BUILDS[language].result()
                 scripted_log.check_reset(self, commands(language)[1])
 
     def test_a_loss_is_reported_only_for_a_delivered_record(self):
-        for language in ("Go", "Node.js", "Python"):
+        for language in ("Go", "Python"):
             with self.subTest(language):
                 BUILDS[language].result()
                 scripted_log.check_lost(self, commands(language)[1])
 
     def test_a_message_that_is_too_large_is_an_error(self):
-        for language in ("Go", "Node.js", "Python"):
+        for language in ("Go", "Python"):
             with self.subTest(language):
                 BUILDS[language].result()
                 scripted_log.check_exhausted(self, commands(language)[1])
@@ -194,15 +190,14 @@ class FaultTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         # The builds would take the CPU from the runs.
-        concurrent.futures.wait([BUILDS[language] for language in ("C++", "Java", "Node.js")])
+        concurrent.futures.wait([BUILDS[language] for language in ("C++", "Java")])
         # QUORUMD is BIN/service/server/quorumd.
         cls.suite = cls.enterClassContext(suite.Suite(pathlib.Path(QUORUMD).parents[2]))
         cls.outcomes = cls.suite.begin(cls.RUNS)
 
-    def test_members_in_java_and_node(self):
+    def test_member_of_the_java_examples(self):
         BUILDS["Java"].result()
-        BUILDS["Node.js"].result()
-        self.suite.play(example_members.in_java_and_node, [])
+        self.suite.play(example_members.in_java, [])
 
     def test_member_of_the_cpp_examples(self):
         BUILDS["C++"].result()
@@ -250,11 +245,13 @@ class SecuredTest(unittest.TestCase):
         BUILDS[language].result()
         words = [*commands(language)[1], self.cluster.addresses[1], self.TOPIC,
                  str(self.shards + 1)]
-        output = run(shlex.join(["timeout", str(WAIT_SECONDS), *words]),
-                     QUORUM_TLS_DIR=str(self.folder / tls_dir), QUORUM_TLS_SERVER_NAME="quorum",
-                     QUORUM_TOKEN_FILE=token and str(self.folder / token))
-        self.assertIn("decided 1\n", output)
+        self.assertIn("decided 1\n", self.run_as(words, tls_dir, token))
         type(self).shards += 1
+
+    def run_as(self, words, tls_dir, token=""):
+        return run(shlex.join(["timeout", str(WAIT_SECONDS), *words]),
+                   QUORUM_TLS_DIR=str(self.folder / tls_dir), QUORUM_TLS_SERVER_NAME="quorum",
+                   QUORUM_TOKEN_FILE=token and str(self.folder / token))
 
     def check(self, language):
         self.decide_one_more(language, "pki/shop")
@@ -273,7 +270,15 @@ class SecuredTest(unittest.TestCase):
         self.check("Java")
 
     def test_node(self):
-        self.check("Node.js")
+        jobs = run("tools/install/node_jobs.sh").splitlines()[-1] + "/jobs.ts"
+        # The line sets the controllers' own key, so that their decisions stay as they are.
+        words = ["sh", "-c", 'echo controller node | node "$@"', "sh", jobs, "append",
+                 self.cluster.addresses[1], self.TOPIC, "1"]
+        self.assertIn("appended 0 ", self.run_as(words, "pki/shop"))
+        self.assertIn("appended 0 ", self.run_as(words, "trust", "shop.token"))
+        for token, text in {"stranger.token": "jwt:stranger", "absent.token": "ENOENT"}.items():
+            with self.assertRaisesRegex(AssertionError, rf"(?s)^exit 1 .*{text}"):
+                self.run_as(words, "pki/shop", token)
 
     def test_python(self):
         self.check("Python")
@@ -320,9 +325,9 @@ class ReleasedExamplesTest(unittest.TestCase):
 class StubHelpersTest(stub_helper_cases.Cases):
     cluster, shell = CLUSTER, staticmethod(run)
 
-    def built(self, language):
-        BUILDS[language].result()
-        return commands(language)
+    def built(self):
+        BUILDS["Python"].result()
+        return commands("Python")
 
 
 class KeyExamplesTest(key_example_cases.Cases):
@@ -332,22 +337,9 @@ class KeyExamplesTest(key_example_cases.Cases):
         BUILDS[language].result()
 
 
-class PythonStubKeysTest(stub_key_cases.Cases):
-    language = "Python"
-
+class StubKeysTest(stub_key_cases.Cases):
     def setUp(self):
-        BUILDS[self.language].result()
-
-
-class NodeStubKeysTest(PythonStubKeysTest):
-    language = "Node.js"
-
-
-class NodeCommitTest(node_commit_cases.Cases):
-    cluster = CLUSTER
-
-    def build(self):
-        BUILDS["Node.js"].result()
+        BUILDS["Python"].result()
 
 
 class StubsTest(unittest.TestCase):
@@ -383,9 +375,6 @@ class StubsTest(unittest.TestCase):
 
     def test_java(self):
         self.check("java", "io/quorum/v1/LogServiceGrpc.java", google=False)
-
-    def test_node(self):
-        self.check("node", "quorum/v1/log.ts", google=True)
 
     def test_python(self):
         self.check("python", "quorum/v1/log_pb2_grpc.py", google=False)

@@ -1,5 +1,4 @@
-"""Cases for the helper files of client/examples in Node.js and Python. polyglot_test.py builds
-the programs."""
+"""Cases for the helper file of client/examples/python. polyglot_test.py builds the programs."""
 
 import collections
 import contextlib
@@ -10,7 +9,6 @@ import shutil
 import subprocess
 import tempfile
 import threading
-import time
 import unittest
 
 import grpc
@@ -19,20 +17,9 @@ import scripted_log
 from generated_stubs import ROOT
 from local_cluster import WAIT_SECONDS, LocalCluster, wait_until
 
-FOLDERS = {"Node.js": "node", "Python": "python"}
 UNSTAMPED = pathlib.Path(__file__).resolve().parent / "unstamped"
 # Keepalive needs 15 s. If gRPC ignores its timeout, it needs 70 s.
 KEEPALIVE_SECONDS_MAX = 50
-
-
-def for_each_language(check):
-    @functools.wraps(check)
-    def test(self):
-        for language in FOLDERS:
-            with self.subTest(language):
-                check(self, language)
-
-    return test
 
 
 def records(base_offset, *pairs, **fields):
@@ -61,7 +48,7 @@ def hang(context):
 class Cases(unittest.TestCase):
     """A subclass sets `cluster`, and has the methods `built` and `shell`.
 
-    `built(language)` returns the README's commands that have built the controller, and the words
+    `built()` returns the README's commands that have built the controller, and the words
     that run it. `shell(command, folder)` runs a command that must succeed."""
 
     def control(self, words, nodes, topic="orders", shards=3, folder=ROOT):
@@ -72,8 +59,7 @@ class Cases(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout)
         return done.stdout
 
-    @for_each_language
-    def test_leaves_a_node_that_answers_only_pings(self, language):
+    def test_leaves_a_node_that_answers_only_pings(self):
         """The first node that gets an Append hangs in all of them, and so does the first other
         node with Tail."""
         silent, hung_appends = {}, []
@@ -93,14 +79,13 @@ class Cases(unittest.TestCase):
             nodes = [stack.enter_context(scripted_log.serve(
                 InitProducer=scripted_log.make_producer, Append=functools.partial(append, node),
                 Tail=functools.partial(tail, node))) for node in range(3)]
-            output = self.control(self.built(language)[1], ",".join(nodes), shards=30)
+            output = self.control(self.built()[1], ",".join(nodes), shards=30)
         self.assertIn("decided 30", output)
         self.assertLess(hung_appends[0], 8)
         # Round robin would return ten times. A busy machine causes a few more timeouts.
         self.assertLess(len(hung_appends), 5)
 
-    @for_each_language
-    def test_repeats_what_a_proxy_ends(self, language):
+    def test_repeats_what_a_proxy_ends(self):
         codes = {method: [grpc.StatusCode.INTERNAL, grpc.StatusCode.UNKNOWN]
                  for method in ("Append", "Tail")}
         codes["Tail"].append(grpc.StatusCode.OK)
@@ -118,10 +103,9 @@ class Cases(unittest.TestCase):
 
         with scripted_log.serve(InitProducer=scripted_log.make_producer, Append=append,
                                 Tail=tail) as node:
-            self.assertIn("decided 3", self.control(self.built(language)[1], node))
+            self.assertIn("decided 3", self.control(self.built()[1], node))
 
-    @for_each_language
-    def test_a_snapshot_replaces_the_state_only_when_it_is_whole(self, language):
+    def test_a_snapshot_replaces_the_state_only_when_it_is_whole(self):
         from quorum.v1 import log_pb2
 
         reset = log_pb2.TailResponse(reset={"snapshot": {}, "kind": "SNAPSHOT_KIND_COMPACTED"})
@@ -149,7 +133,7 @@ class Cases(unittest.TestCase):
 
         with scripted_log.serve(InitProducer=scripted_log.make_producer, Append=append,
                                 Tail=tail) as node:
-            output = self.control(self.built(language)[1], node, shards=5)
+            output = self.control(self.built()[1], node, shards=5)
         self.assertIn("knows 1 decisions", output)
         self.assertEqual(decided, {"controller", *(f"shard-{shard}" for shard in range(4))})
         self.assertEqual(starts, [(0, 0), (1, 0), (2, 0), (7, 3)])
@@ -159,17 +143,12 @@ class Cases(unittest.TestCase):
 
         python = "import sys; sys.path.append('client/examples/python'); import table; "
         python += "import quorum_log as q; log, at = q.connect(sys.argv[1]), int(sys.argv[2]); "
-        node = "import * as q from './client/examples/node/quorum_log.js'; "
-        node += "const [, nodes, at] = process.argv; "
-        node += "await q.follow(q.connect(nodes), 't', 0, at).next(); process.exit();"
-        self.built("Node.js")
         # The last word is the controller.
-        interpreter = [*self.built("Python")[1][:-1], "-c"]
+        interpreter = [*self.built()[1][:-1], "-c"]
         readers = [
             [*interpreter, python + "next(q.follow(log, 't', 0, at))"],
             [*interpreter, python + "table.Table(log, {'topic': 't', 'partition': 0}, print, "
                                     "offset=at).wait_for(at + 1)"],
-            ["node", "--input-type=module", "-e", node],
         ]
 
         def tail(request, _context):
@@ -208,47 +187,37 @@ class Cases(unittest.TestCase):
 
         wait_until("each replica has a snapshot", compacted, pause=0.1)
 
-    def copy_out(self, language):
+    def copy_out(self):
         """Builds a copy as the README says. Returns its folder, and the words that run it there."""
-        steps, words = self.built(language)
-        source = f"client/examples/{FOLDERS[language]}"
+        steps, words = self.built()
+        source = "client/examples/python"
         copy = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "a/b/c/mine")
-        products = shutil.ignore_patterns("node_modules", "venv")
-        shutil.copytree(f"{ROOT}/{source}", copy, ignore=products)
+        shutil.copytree(f"{ROOT}/{source}", copy, ignore=shutil.ignore_patterns("venv"))
         shutil.copytree(f"{ROOT}/proto", copy / "proto")
         # Installing the same packages again would only take time.
-        if language == "Python":
-            (copy / "venv").symlink_to(f"{ROOT}/{source}/venv")
-            steps = steps[2:]
-        for command in steps:
+        (copy / "venv").symlink_to(f"{ROOT}/{source}/venv")
+        for command in steps[2:]:
             self.shell(command.replace(source, "."), copy)
         return copy, [word.replace(source, ".") for word in words]
 
-    def test_copies_outside_the_clone_start_after_a_compaction(self):
+    def test_a_copy_outside_the_clone_starts_after_a_compaction(self):
         self.compacted_topic("compacted")
         nodes = ",".join(self.cluster.addresses.values())
-        for known, language in enumerate(FOLDERS, 10):
-            with self.subTest(language):
-                folder, words = self.copy_out(language)
-                output = self.control(words, nodes, "compacted", known + 1, folder)
-                self.assertIn(f"knows {known} decisions\ndecided 1\n", output)
+        folder, words = self.copy_out()
+        output = self.control(words, nodes, "compacted", 11, folder)
+        self.assertIn("knows 10 decisions\ndecided 1\n", output)
 
-    def start_unstamped(self, language, node):
-        """Starts a program of the folder `unstamped`, and waits until it has reached the node."""
-        controller = self.built(language)[1]
-        if language == "Node.js":
-            words = ["node", UNSTAMPED / "unstamped.mjs"]
-        else:
-            words = ["env", "PYTHONPATH=gen/python:client/examples/python", controller[-2], "-B",
-                     UNSTAMPED / "unstamped.py"]
+    def start_unstamped(self, node):
+        """Starts the program of the folder `unstamped`, and waits until it has reached the node."""
+        words = ["env", "PYTHONPATH=gen/python:client/examples/python", self.built()[1][-2], "-B",
+                 UNSTAMPED / "unstamped.py"]
         program = self.enterContext(subprocess.Popen(
             [*words, node], cwd=ROOT, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         self.addCleanup(program.kill)
         self.assertEqual(program.stdout.readline(), "connected\n")
         return program
 
-    @for_each_language
-    def test_an_append_without_a_producer_gets_one_long_attempt(self, language):
+    def test_an_append_without_a_producer_gets_one_long_attempt(self):
         seconds = []
 
         def fail(_request, context):
@@ -257,7 +226,7 @@ class Cases(unittest.TestCase):
 
         with scripted_log.serve(InitProducer=scripted_log.make_producer, Append=fail,
                                 AppendBatch=fail) as node:
-            program = self.start_unstamped(language, node)
+            program = self.start_unstamped(node)
             output = program.communicate("Append\nAppendBatch\n", WAIT_SECONDS)[0]
         self.assertEqual(output.split(), ["UNAVAILABLE"] * 2)
         self.assertEqual([left > 30 for left in seconds], [True, True])
@@ -267,14 +236,7 @@ class Cases(unittest.TestCase):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         cluster = self.enterContext(LocalCluster(self.cluster.quorumd, folder, nodes=1))
         cluster.start()
-        programs = {language: self.start_unstamped(language, cluster.addresses[1])
-                    for language in FOLDERS}
+        program = self.start_unstamped(cluster.addresses[1])
         cluster.freeze(1)
         os.waitpid(cluster.processes[1].pid, os.WUNTRACED)
-        for program in programs.values():
-            print("Append", file=program.stdin, flush=True)
-        end = time.monotonic() + KEEPALIVE_SECONDS_MAX
-        for language, program in programs.items():
-            with self.subTest(language):
-                output = program.communicate(timeout=max(1, end - time.monotonic()))[0]
-                self.assertEqual(output, "UNAVAILABLE\n")
+        self.assertEqual(program.communicate("Append\n", KEEPALIVE_SECONDS_MAX)[0], "UNAVAILABLE\n")

@@ -1,5 +1,5 @@
-"""Cases for KeyService with the examples in Node.js and Python, on scripted nodes.
-polyglot_test.py builds the programs."""
+"""Cases for KeyService with the examples in Python, on scripted nodes. polyglot_test.py builds the
+programs."""
 
 import collections
 import shlex
@@ -17,18 +17,8 @@ from local_cluster import WAIT_SECONDS, wait_until
 from stub_helper_cases import hang
 from tcp_proxy import Proxy
 
-# The program of `Cases.retry`, after the flags that run it from the command line.
-CALLERS = {
-    "Node.js": (["--input-type=module", "-e"], """
-import { connect, retry } from './client/examples/node/quorum_log.js';
-const keys = connect(process.argv[1], 'KeyService');
-const call = (method) => retry(keys, method, {}).then(() => 'ok', () => 'failed');
-for (const step of process.argv.slice(2)) {
-  console.log(...(await Promise.all(step.split('+').map(call))));
-}
-keys.close();
-"""),
-    "Python": (["-Bc"], """
+# The program of `Cases.retry`.
+CALLER = """
 import concurrent.futures, sys
 sys.path.append("client/examples/python")
 from quorum.v1 import key_pb2, key_pb2_grpc
@@ -43,8 +33,7 @@ def call(method):
     return "ok"
 for step in sys.argv[2:]:
     print(*concurrent.futures.ThreadPoolExecutor().map(call, step.split("+")))
-"""),
-}
+"""
 
 
 def ok(_request, _context):
@@ -61,7 +50,7 @@ def entry(key, value):
 
 
 class Cases(unittest.TestCase):
-    """A subclass sets `language`, and builds its programs."""
+    """A subclass builds the programs."""
 
     def serve(self, watch=silent, **methods):
         from quorum.v1 import key_pb2
@@ -84,15 +73,11 @@ class Cases(unittest.TestCase):
         return Proxy(lambda _: next(turns, later)).address
 
     def words(self):
-        return ["env", f"--chdir={ROOT}", *shlex.split(COMMANDS[self.language])]
-
-    def caller(self):
-        flags, code = CALLERS[self.language]
-        return [*self.words()[:-1], *flags, code]
+        return ["env", f"--chdir={ROOT}", *shlex.split(COMMANDS["Python"])]
 
     def retry(self, address, *steps):
         """Passes each method to `retry`. Those with + between them run at the same time."""
-        return subprocess.check_output([*self.caller(), address, *steps],
+        return subprocess.check_output([*self.words()[:-1], "-Bc", CALLER, address, *steps],
                                        text=True, timeout=WAIT_SECONDS).split()
 
     def assert_example_prints(self, address, line):

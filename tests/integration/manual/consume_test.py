@@ -6,7 +6,6 @@ usage: consume_test.py QUORUMD QUORUMCTL PROMTOOL
 import json
 import os
 import re
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -43,7 +42,6 @@ def download():
     subprocess.run(["bash", "-ec", """
         ./dev toolchain grpcurl bazel cxx python
         "$(./dev toolchain go)/bin/go" list -C client/examples/go -buildvcs=false -deps ./pipeline
-        tools/install/npm_tools.sh client/examples/node
     """], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
 
 
@@ -58,9 +56,6 @@ class ConsumeTest(unittest.TestCase):
         folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         cls.clone = folder / "clone"
         first_hour_test.make_clone(cls.clone)
-        for part in ("proto", "client/examples/node"):
-            shutil.copytree(Path(ROOT, part), cls.clone / part, dirs_exist_ok=True,
-                            ignore=shutil.ignore_patterns("node_modules"))
         cls.shell = cls.enterClassContext(Shell(str(folder), [first_hour_test.QUORUMCTL]))
         cls.bash(f"""
             set -u
@@ -68,7 +63,7 @@ class ConsumeTest(unittest.TestCase):
             cd {cls.clone}
             modules=$("$(./dev toolchain go)/bin/go" env GOMODCACHE)
             export GOPROXY=file://$modules/cache/download GOSUMDB=off no_proxy=127.0.0.1
-            export TMPDIR={folder} npm_config_offline=true
+            export TMPDIR={folder}
             ./dev up --detach
         """)
         cls.printed = {title: [cls.shell.run(block) for block in blocks(title)]
@@ -247,29 +242,6 @@ class ConsumeTest(unittest.TestCase):
             timeout 300 .quorum/pipeline {NODES} folded unfolded 2>&1 || true
         """, "the input is compacted")
         self.assertEqual(self.bash("values unfolded"), "")
-
-    def test_node_js_loses_nothing_and_skips_nothing(self):
-        self.bash("""
-            quorumctl topic create js --partitions=2
-            quorumctl topic create js-group --partitions=2 --config=cleanup.policy=compact \\
-              --config=lead.timeout.ms=3s --config=lead.grace.ms=300
-            touch printed
-        """)
-        program = f"node client/examples/node/consume.js {NODES} js js-group $member >>printed"
-        self.through_faults(program, "js", "sort -u printed | wc -l")
-        self.bash(f"""
-            await 'is_current js js-group'
-            kill $first
-            quorumctl append js:0 restored
-            quorumctl backup js --to=js-backup
-            quorumctl restore js --from=js-backup --replace
-            quorumctl seek js:0 --group=js-group --keep-offsets
-            : >printed
-            {program} 2>errors & first=$!
-            await 'grep restored printed && grep "partition 1" errors'
-            kill $first
-        """)
-        self.assertEqual(self.bash("wc -l <printed"), "1\n")
 
 
 if __name__ == "__main__":

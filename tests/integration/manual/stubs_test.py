@@ -1,4 +1,4 @@
-"""Runs the recipes of docs/stubs.md, and the stub of README.md, as they are written.
+"""Runs the jobs of docs/stubs.md, and the stub of README.md, as they are written.
 
 usage: stubs_test.py QUORUMD QUORUMCTL PYTHON
 
@@ -22,7 +22,12 @@ from operations_document import Block, Shell
 
 PYTHON = os.path.abspath(sys.argv[3])
 PAGE = Path(ROOT, "docs/stubs.md").read_text()
-FENCED = re.compile(r"(?s)```\w+\n.*?```")
+JOBS = ["One rule for retries", "An append that survives a failover", "A group's worker",
+        "A lock with a fenced write", "A mirror of a prefix"]
+
+
+def blocks(title: str) -> list[Block]:
+    return list(operations_document._blocks(PAGE.split(f"\n## {title}\n")[1].split("\n## ")[0]))
 
 
 class StubsTest(unittest.TestCase):
@@ -32,16 +37,19 @@ class StubsTest(unittest.TestCase):
     def setUpClass(cls) -> None:
         folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         first_hour_test.make_clone(folder / "clone")
-        shutil.copytree(Path(ROOT, "proto"), folder / "clone/proto")
+        products = shutil.ignore_patterns("gen", "node_modules", "target")
+        for part in ("proto", *(f"client/examples/{name}" for name in ("grpcurl", "node", "rust"))):
+            shutil.copytree(Path(ROOT, part), folder / "clone" / part, ignore=products)
         cls.shell = cls.enterClassContext(Shell(str(folder), []))
         cls.bash(f"""
             set -u
             unset QUORUM_CLUSTER_DIR
             cd {folder}/clone
-            export no_proxy=127.0.0.1 TMPDIR={folder}
+            export no_proxy=127.0.0.1 TMPDIR={folder} npm_config_offline=true CARGO_NET_OFFLINE=true
+            export CARGO_TARGET_DIR=$(source tools/dev/common.bash; echo $QUORUM_TOOLS/rust-target)
             ./dev up --detach
         """)
-        for block in operations_document._blocks(FENCED.sub("", PAGE)):
+        for block in blocks("Compare and set"):
             cls.shell.run(block)
 
     @classmethod
@@ -56,36 +64,26 @@ class StubsTest(unittest.TestCase):
         self.bash(commands.replace(".quorum/venv/bin/python", PYTHON), "base_offset")
         self.bash("./dev ctl tail signups --until-end", "bob")
 
-    def test_the_reader_resumes_and_shares_its_position(self) -> None:
-        self.assertEqual(self.bash("poll 1"), "")
-        self.bash("./dev ctl append payments:0 ann")
-        self.assertEqual(self.bash("poll 0; poll 0"), "audited ann\n")
-        self.bash("./dev ctl lag payments --group=audit --max-age=0")
+    def test_each_example_runs_the_jobs(self) -> None:
+        choices = blocks("Run the examples")
+        self.assertEqual(len(choices), 3)
+        for choice in choices:
+            self.shell.run(choice)
+            for title in JOBS:
+                if "worker" not in title or "jobs.sh" not in choice.commands:
+                    self.shell.run(*blocks(title))
+            self.assertEqual(self.bash("./dev ctl tail payments --until-end -o raw"), "20\n")
+            self.bash("./dev ctl get services deploy || echo released", "released")
+            self.bash("""
+                rm -f .quorum/audited .quorum/mirrored
+                for topic in payments audit services; do
+                  ./dev ctl topic delete $topic || [ $topic = audit ]
+                done
+            """)
 
-    def test_the_reader_handles_a_binary_value(self) -> None:
-        self.bash(r"poll 0; printf '\377' | ./dev ctl append payments:0")
-        self.assertEqual(self.bash("poll 0"), "audited /w==\n")
-
-    def test_the_reader_stops_at_a_position_beyond_the_end(self) -> None:
-        self.bash("""
-            stored=$(./dev ctl get audit:1 payments)
-            ./dev ctl put audit:1 payments "$(jq -c '.offset = "1000"' <<<"$stored")"
-            poll 1 || echo failed
-            ./dev ctl put audit:1 payments "$stored"
-        """, "the position is gone", "failed")
-
-    def test_seek_notices_a_member_that_joins_as_the_page_says(self) -> None:
-        join, = re.findall(r"LeadService/Lead <<<('.*')", PAGE)
-        self.bash(f"""
-            beat() {{ while [ ! -e enough ]; do echo '{{"heartbeat":{{}}}}'; sleep 0.5; done; }}
-            {{ echo {join}; beat; echo '{{"leave":{{}}}}'; }} | call LeadService/Lead >member &
-            member=$!
-            until grep -s '"grant"' member; do sleep 0.1; done
-            ./dev ctl seek payments --group=audit --to=earliest || echo refused
-            ./dev ctl lag payments --group=audit | grep pod-1
-            touch enough
-            wait $member
-        """, "refused")
+    def test_the_page_has_no_other_commands(self) -> None:
+        titles = {title for title in re.findall(r"(?m)^## (.*)", PAGE) if blocks(title)}
+        self.assertEqual(titles, {"Run the examples", *JOBS, "Compare and set"})
 
     def test_the_fenced_txn_names_its_partition_and_topic(self) -> None:
         self.bash("""jq -e '.partition == 0 and .topicId' <<<"$txn" """)
@@ -102,7 +100,10 @@ class StubsTest(unittest.TestCase):
 if __name__ == "__main__":
     if "QUORUM_OPERATIONS" not in os.environ:
         # The page downloads these on first use, but the test has no network.
-        subprocess.run(["./dev", "toolchain", "grpcurl", "bazel", "cxx", "python"], cwd=ROOT,
-                       check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(["bash", "-ec", """
+            ./dev toolchain grpcurl bazel cxx python
+            tools/install/node_jobs.sh
+            tools/install/rust_jobs.sh
+        """], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
     operations_document.enter_namespaces("--mount-proc")
     case_report.main()
