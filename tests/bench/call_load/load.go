@@ -122,6 +122,12 @@ func (l *load) openLoop() {
 		l.locked(func() {
 			now := time.Now()
 			l.behind = max(l.behind, now.Sub(due()))
+			// A library can use up this program's core. A backlog here would then grow without end.
+			for ; now.Sub(due()) > *deadline/4; l.started++ {
+				if l.isMeasured {
+					l.failures["not started"]++
+				}
+			}
 			for !due().After(now) {
 				l.start(l.links[l.started%len(l.links)], due(), func(string) {})
 			}
