@@ -12,8 +12,8 @@
 //
 // Guarantees:
 //   1. Each record is delivered at least once, and in the order of its partition.
-//   2. Only a success of the handler advances the position. The next batch of the partition follows
-//      when that position is committed, so a crash repeats at most one batch of each partition.
+//   2. Only a success of the handler advances the position. A crash repeats at most one batch of
+//      each partition, or two large ones if the member's node fails at the same time.
 //      ConsumeOptions::store_interval trades that bound for speed.
 //   3. A revoke or a stop waits for the running handlers. It repeats nothing if they return within
 //      the group's lead.timeout.ms. A batch that takes longer causes a warning.

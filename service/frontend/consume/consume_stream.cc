@@ -188,15 +188,15 @@ class ConsumeStream final : public Reactor, public std::enable_shared_from_this<
 
   void Respond() {
     ConsumeContext& context = *context_;
-    std::string wire = context.end.has_value() || HasLargeNews() ? "" : consumer_->TakeBatches();
+    EncodedFields wire =
+        context.end.has_value() || HasLargeNews() ? EncodedFields() : consumer_->TakeBatches();
     if (std::exchange(context.is_token_due, false))
       context.response.set_resume_token(consumer_->Token());
-    if (wire.empty() && !HasNews() && context.Now() < ResponseDue()) return;
-    wire += std::exchange(context.response, {}).SerializeAsString();
+    if (wire.bytes == 0 && !HasNews() && context.Now() < ResponseDue()) return;
+    wire.Add(grpc::Slice(std::exchange(context.response, {}).SerializeAsString()));
     responded_at_ = context.Now();
-    writing_ = parts_.memory.Hold(MemoryUse::kRecords, wire.size());
-    const grpc::Slice bytes(wire);
-    grpc::ByteBuffer message(&bytes, 1);
+    writing_ = parts_.memory.Hold(MemoryUse::kRecords, wire.bytes);
+    grpc::ByteBuffer message(wire.slices.data(), wire.slices.size());
     server_call().Write(&message);
   }
 

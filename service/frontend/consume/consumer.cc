@@ -273,13 +273,13 @@ bool Consumer::MayKeep() const {
          memory.Held(MemoryUse::kRecords) <= memory.ShareOf(MemoryUse::kRecords) / 2;
 }
 
-std::string Consumer::TakeBatches() {
-  std::string wire;
+EncodedFields Consumer::TakeBatches() {
+  EncodedFields wire;
   size_t room = Room();
-  for (size_t before = SIZE_MAX; std::exchange(before, wire.size()) != wire.size();) {
+  for (size_t before = SIZE_MAX; std::exchange(before, wire.bytes) != wire.bytes;) {
     VisitInTurn(partitions_, next_turn_, [&](PartitionConsumer& consumer) {
       if (room == 0 || !consumer.WantsBatch() || consumer.feed()->records() == 0) return;
-      if (!wire.empty() && wire.size() + consumer.NextBytes() > kConsumeBatchBytes) return;
+      if (wire.bytes > 0 && wire.bytes + consumer.NextBytes() > kConsumeBatchBytes) return;
       consumer.AddBatch(&wire);
       if (!MayKeep()) consumer.feed()->Drop();
       next_turn_ = consumer.grant().partition + 1;
@@ -310,8 +310,7 @@ void Consumer::Fetch() {
     const bool is_due = consumer.WantsBatch() && (feed->records() > 0 || feed->has_backlog()) &&
                         next_in_line++ < std::min(room, kBacklogFetchesMax);
     if (!is_due && feed->records() > 0 && !MayKeep()) feed->Drop();
-    if (feed->records() >= 2 * consumer.records_max() || feed->bytes() >= kConsumeBatchBytes)
-      return;
+    if (feed->bytes() >= kConsumeBatchBytes) return;
     if (!feed->MayFetch()) return;
     if (!feed->has_backlog()) return feed->Fetch();
     const bool fits =

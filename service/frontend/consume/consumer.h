@@ -48,7 +48,7 @@ class Consumer {
   // Starts what is due.
   void Advance();
   // Returns the fields `batches` of an encoded response.
-  std::string TakeBatches();
+  EncodedFields TakeBatches();
   // Reads ahead. Follows the two functions above.
   void Fetch();
   std::string Token() const;

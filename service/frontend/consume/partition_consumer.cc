@@ -15,6 +15,8 @@ constexpr int64_t kBatchRecordsDefault = 1'000;
 // The most that a partition gets in advance.
 constexpr size_t kAheadBatchesMax = 16;
 constexpr size_t kAheadBytesMax = size_t{2} << 20;
+// A smaller batch travels faster than a position commits.
+constexpr size_t kOverlappingBytesMin = 64 << 10;
 constexpr Duration kRestartPauseFirst = std::chrono::milliseconds(100);
 constexpr Duration kRestartPauseMax = std::chrono::seconds(10);
 // A partition that has not failed for so long begins with the first pause again.
@@ -237,7 +239,12 @@ size_t PartitionConsumer::UnansweredBytes() const {
 }
 
 bool PartitionConsumer::WantsBatch() const {
-  if (!feed_.has_value() || is_stopped_ || is_storing_) return false;
+  if (!feed_.has_value() || is_stopped_) return false;
+  // The node stores an ack even if its client crashes. So a large batch may travel during the
+  // commit of the one before it, and two repeat only if this node fails too.
+  const bool overlaps = has_handled_ && !unstored_.has_value() && feed_->records() > 0 &&
+                        NextBytes() >= kOverlappingBytesMin;
+  if (is_storing_ && !overlaps) return false;
   if (unanswered_.empty()) return true;
   if (StoreIntervalOf(context_.first) == Duration::zero() || is_growing_) return false;
   // Small batches in advance would only delay the larger ones that arrive meanwhile.
@@ -252,10 +259,10 @@ size_t PartitionConsumer::NextBytes() const {
          static_cast<size_t>(records);
 }
 
-void PartitionConsumer::AddBatch(std::string* response) {
+void PartitionConsumer::AddBatch(EncodedFields* response) {
   const FeedBatch cut = feed_->Take(limit_);
   const Ack ack{context_.resume.group_id, grant_, cut.first_offset, cut.next, stored_.offset()};
-  unanswered_.push_back({ack, cut.records, cut.wire.size(), context_.Now()});
+  unanswered_.push_back({ack, cut.records, cut.wire.bytes, context_.Now()});
   v1::ConsumeResponse::Batch batch;
   batch.set_next_offset(cut.next.offset);
   if (const auto watermark = feed_->high_watermark()) batch.set_high_watermark(*watermark);
@@ -267,10 +274,11 @@ void PartitionConsumer::AddBatch(std::string* response) {
   batch.set_group_id(ack.group_id);
   batch.set_producer_id(grant_.producer_id);
   batch.set_producer_epoch(grant_.producer_epoch);
-  const std::string rest = batch.SerializeAsString();
-  wire::AddBytesPrefix(v1::ConsumeResponse::kBatchesFieldNumber, cut.wire.size() + rest.size(),
-                       response);
-  response->append(cut.wire).append(rest);
+  std::string head;
+  wire::AddBytesPrefix(v1::ConsumeResponse::kBatchesFieldNumber,
+                       batch.ByteSizeLong() + cut.wire.bytes, &head);
+  response->Add(grpc::Slice(head + batch.SerializeAsString()));
+  for (const grpc::Slice& slice : cut.wire.slices) response->Add(slice);
 }
 
 }  // namespace quorum::frontend

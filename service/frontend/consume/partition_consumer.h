@@ -70,11 +70,10 @@ class PartitionConsumer {
   // Whether the client may get a batch, if the feed has a record.
   bool WantsBatch() const;
   // Appends a field `batches` to an encoded ConsumeResponse.
-  void AddBatch(std::string* response);
+  void AddBatch(EncodedFields* response);
 
   // Null unless it reads.
   RecordFeed* feed() { return feed_.has_value() ? &*feed_ : nullptr; }
-  int64_t records_max() const;
   // About the size of the next batch. Needs a record.
   size_t NextBytes() const;
   size_t UnansweredBytes() const;
@@ -98,6 +97,7 @@ class PartitionConsumer {
     MonoTime sent_at;
   };
 
+  int64_t records_max() const;
   bool IsDrained() const { return unanswered_.empty() && is_stored(); }
   bool Awaits(const Ack& batch) const;
   void ForgetFrom(const Ack& batch);

@@ -15,6 +15,8 @@ namespace {
 
 using WireBatch = v1::ConsumeResponse::Batch;
 
+// Fewer bytes cost less as a copy than as a reference.
+constexpr size_t kSharedBytesMin = 4 << 10;
 // The most that a record grows as text, by its offset, epoch and time.
 constexpr size_t kTextGrowthBytes = 40;
 
@@ -217,6 +219,7 @@ void RecordFeed::Stop(const grpc::Status& outcome) {
 FeedBatch RecordFeed::Take(int64_t records_max) {
   const bool as_text = context_.first.as_text();
   FeedBatch cut;
+  std::string copied;
   size_t room = kConsumeBatchBytes;
   size_t taken_bytes = 0;
   for (bool is_full = false; !runs_.empty() && !is_full;) {
@@ -230,7 +233,7 @@ FeedBatch RecordFeed::Take(int64_t records_max) {
       if (is_full) break;
       room -= std::min(room, size);
       if (cut.records == 0) cut.first_offset = OffsetOfRecord(run.header, field.content);
-      if (as_text) AddAsText(run.header, field.content, &cut.wire);
+      if (as_text) AddAsText(run.header, field.content, &copied);
     }
     if (count == 0) break;
     const absl::string_view taken = run.records.substr(0, BytesThrough(run.records, last));
@@ -239,13 +242,21 @@ FeedBatch RecordFeed::Take(int64_t records_max) {
       run.header.set_record_count(count);
       const std::string header = run.header.SerializeAsString();
       wire::AddBytesPrefix(WireBatch::kRecordBatchesFieldNumber, header.size() + taken.size(),
-                           &cut.wire);
-      cut.wire.append(header).append(taken);
+                           &copied);
+      copied += header;
+      if (taken.size() < kSharedBytesMin) {
+        copied += taken;
+      } else {
+        const size_t end = BytesThrough(ViewOf(*run.message), taken);
+        cut.wire.Add(grpc::Slice(std::exchange(copied, {})));
+        cut.wire.Add(run.message->sub(end - taken.size(), end));
+      }
     }
     taken_bytes += taken.size();
     run.records.remove_prefix(taken.size());
     if (run.records.empty()) runs_.pop_front();
   }
+  cut.wire.Add(grpc::Slice(copied));
   position_ = cut.next;
   records_ -= cut.records;
   Resize(bytes_ - taken_bytes);

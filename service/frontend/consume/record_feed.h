@@ -17,6 +17,8 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/strings/string_view.h"
 #include "quorum/v1/log.pb.h"
@@ -28,9 +30,20 @@ namespace quorum::frontend {
 
 inline constexpr size_t kConsumeBatchBytes = size_t{1} << 20;
 
+// Encoded fields. Large parts refer to the message of the Tail, and are not copied.
+struct EncodedFields {
+  void Add(grpc::Slice slice) {
+    bytes += slice.size();
+    slices.push_back(std::move(slice));
+  }
+
+  std::vector<grpc::Slice> slices;
+  size_t bytes = 0;
+};
+
 struct FeedBatch {
   // The fields `record_batches` or `text_records` of a ConsumeResponse.Batch.
-  std::string wire;
+  EncodedFields wire;
   int64_t records = 0;
   int64_t first_offset = 0;
   GroupPosition next;
