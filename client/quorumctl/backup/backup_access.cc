@@ -75,8 +75,9 @@ void NameUnrestorable(const AccessLists& saved, const AccessLists& present,
 Result<std::optional<AccessLists>> FetchAccess(const Session& session) {
   const Result<Sight> sight = SightOfAccess(session);
   if (!sight.ok()) return sight.error();
-  if (sight.value() == Sight::kHidden) {
-    session.Note("the ACL entries are left out, because only the role admin may list them");
+  // Not on standard error, which a scheduled backup by a reader must leave empty.
+  if (sight.value() == Sight::kHidden && !session.json) {
+    session.Tell({}, "the ACL entries are left out, because only the role admin may list them");
   }
   if (sight.value() != Sight::kVisible) return std::optional<AccessLists>();
   Result<AccessLists> lists = session.admin.DescribeAccess(session.Call());

@@ -16,7 +16,7 @@
 
 namespace quorum::client::quorumctl {
 
-// Empty if the cluster has no ACLs, or if the caller may not list them, which is noted.
+// Empty if the cluster has no ACLs, or if the caller may not list them, which is printed.
 Result<std::optional<AccessLists>> FetchAccess(const Session& session);
 
 // Writes the file, and sets its digest in `manifest`.

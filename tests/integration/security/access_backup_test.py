@@ -69,7 +69,7 @@ class AccessBackupTest(SecuredCase):
         self.assertIn(ENTRIES[1], self.ctl(f"restore --from={tar} --grants").stdout)
 
     def test_a_backup_without_entries_says_so_and_restores(self) -> None:
-        said = self.ctl(f"backup --all --to={self.saved} {self.as_manager()}").stderr
+        said = self.ctl(f"backup --all --to={self.saved} {self.as_manager()}").stdout
         self.assertIn("only the role admin", said)
         self.assertFalse((self.saved / "access.json").exists())
         self.make().start()
