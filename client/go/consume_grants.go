@@ -87,7 +87,7 @@ func (k *consumer) advance(g *grant) {
 	case k.leaving || g.open.Err() != nil:
 		g.returned, g.unanswered = g.unanswered[0].Ack, nil
 		k.request().Returned = append(k.request().Returned, g.returned)
-	case running == nil && !k.leaseEnd.IsZero():
+	case running == nil && time.Now().Before(k.leaseEnd):
 		k.handling[g.partition] = g
 		acting, open, batch, timeout := g.acting, g.open, g.unanswered[0], k.timeout
 		k.handlers.Go(func() {

@@ -36,6 +36,8 @@ type consumer struct {
 	// The newest stream. It has ended if reopenAt is set.
 	stream   *duplex[pb.ConsumeRequest, pb.ConsumeResponse]
 	reopenAt time.Time
+	// Silent streams. They stay open until the next lease, because a close starts the member's grace.
+	former []*duplex[pb.ConsumeRequest, pb.ConsumeResponse]
 	// When it was opened, or has last brought a response.
 	heardAt time.Time
 	// Whether it has brought a response, and a lease.
@@ -138,6 +140,7 @@ func (k *consumer) follow(ctx, life context.Context) *Error {
 		case a.failure.cause == io.EOF && (k.leaving || k.options.UntilEnd):
 			return nil
 		case k.client.retryable(a.failure) || renewable(a.failure, k.failures == 0, k.worked):
+			k.stream.close()
 			k.drop(a.failure, k.failures)
 		default:
 			return a.failure.needing("LogService.Consume")
@@ -159,6 +162,12 @@ func (k *consumer) act(life context.Context, now time.Time) (next time.Time) {
 			k.pace.expiries++
 		}
 		silence := &Error{Code: codes.Unavailable, Message: errLate.Error()}
+		k.former = append(k.former, k.stream)
+		if k.resumeToken == "" {
+			// Its node could still join as another instance.
+			k.closeFormer(0)
+		}
+		k.closeFormer(formerStreamsMax)
 		k.drop(silence, max(k.failures, failuresBeforeWarning-1))
 	}
 	if !k.reopenAt.IsZero() && !now.Before(k.reopenAt) {
@@ -211,10 +220,15 @@ func (k *consumer) open(life context.Context, now time.Time) {
 	}
 }
 
-// drop ends the stream, and plans the next one.
+func (k *consumer) closeFormer(kept int) {
+	for ; len(k.former) > kept; k.former = k.former[1:] {
+		k.former[0].close()
+	}
+}
+
+// drop plans the next stream.
 func (k *consumer) drop(failure *Error, loggedFailures int) {
 	k.pace.note(k.stream.route, failure)
-	k.stream.close()
 	k.client.logRetry(k.describe(k.topic, failure), loggedFailures)
 	k.reopenAt = time.Now().Add(min(backoffAfter(k.failures, failure), k.timeout/20))
 	k.failures, k.lastFailure = k.failures+1, failure
@@ -233,6 +247,9 @@ func (k *consumer) accept(answer *pb.ConsumeResponse, now time.Time) {
 	for _, problem := range answer.Problems {
 		k.report(problem)
 	}
+	// A log or OnError may have blocked.
+	now = time.Now()
+	k.checkLease(now)
 	for _, lost := range answer.Lost {
 		if g := k.grants[lost.GetPartition()]; g != nil && g.token == lost.GetToken() {
 			g.lose(ErrLost)
@@ -266,6 +283,7 @@ func (k *consumer) renew(lease *pb.ConsumeResponse_Lease, now time.Time) {
 	if !k.leased {
 		// The node waits for this before it releases the grants of earlier streams.
 		k.leased, k.request().Leased = true, true
+		k.closeFormer(0)
 	}
 	end, hadLease := k.unanswered[i].sent.Add(lease.ValidFor.AsDuration()), !k.leaseEnd.IsZero()
 	k.unanswered, k.failures = k.unanswered[i+1:], 0

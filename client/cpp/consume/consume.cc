@@ -180,6 +180,8 @@ void ConsumeRun::Start() {
 
 void ConsumeRun::OnOpen() {
   has_stream_ = true;
+  // Without a token, the node of an abandoned stream could still join as another instance.
+  if (flow_->has_abandoned() && opening_.resume_token().empty()) flow_->MarkHealthy();
   v1::ConsumeRequest request = opening_;
   lanes_.TakeAnswers(/*is_first=*/true, &request);
   Send(std::move(request), /*is_numbered=*/true);
@@ -210,6 +212,7 @@ void ConsumeRun::OnMessage(v1::ConsumeResponse& response) {
   const bool was_leased = is_leased_;
   const std::optional<MonoTime> lease_end =
       response.has_lease() ? OnLease(response.lease()) : std::nullopt;
+  if (was_leased && response.has_lease() && response.batches().empty()) flow_->NoteCaughtUp();
   WatchSilence();
   for (const std::string& warning : response.warnings()) Warn(warning);
   for (const v1::ConsumeResponse::Problem& problem : response.problems()) {
@@ -277,8 +280,10 @@ void ConsumeRun::SendAnswers() {
 }
 
 void ConsumeRun::WatchSilence() {
-  flow_->ExpectWithin(std::min(kConsumeSilenceMax, timeout_ / 3),
-                      has_answered_ ? BeatInterval() : Duration(0));
+  const Duration limit = std::min(kConsumeSilenceMax, timeout_ / 3);
+  if (!has_answered_) return flow_->ExpectWithin(limit);
+  // A large batch may need long on a slow link.
+  flow_->ExpectRecordsWithin(limit, BeatInterval(), /*behind=*/false);
 }
 
 void ConsumeRun::Beat() {

@@ -23,7 +23,8 @@ constexpr Duration kFirstConsumeWaitMax = std::chrono::seconds(10);
 constexpr Duration kResponseIntervalMax = std::chrono::seconds(1);
 // A client leaves a node that is silent for 3 s.
 constexpr Duration kTopicCheckMax = std::chrono::seconds(2);
-constexpr Duration kLastStoreWaitMax = std::chrono::seconds(2);
+// It outlasts an election.
+constexpr Duration kLastStoreWaitMax = std::chrono::seconds(8);
 // Without the batches, which wait in their feeds.
 constexpr size_t kUnreadNewsBytesMax = size_t{2} << 20;
 

@@ -310,7 +310,7 @@ void Consumer::Fetch() {
     const bool is_due = consumer.WantsBatch() && (feed->records() > 0 || feed->has_backlog()) &&
                         next_in_line++ < std::min(room, kBacklogFetchesMax);
     if (!is_due && feed->records() > 0 && !MayKeep()) feed->Drop();
-    if (feed->bytes() >= kConsumeBatchBytes) return;
+    if (feed->held_bytes() >= kConsumeBatchBytes) return;
     if (!feed->MayFetch()) return;
     if (!feed->has_backlog()) return feed->Fetch();
     const bool fits =

@@ -161,6 +161,7 @@ void RecordFeed::OnRecords(const std::shared_ptr<const grpc::Slice>& message) {
         AddRun(message, batch.content);
     }
   }
+  Resize(bytes_);
 }
 
 void RecordFeed::AddRun(const std::shared_ptr<const grpc::Slice>& message,
@@ -191,7 +192,7 @@ void RecordFeed::AddRun(const std::shared_ptr<const grpc::Slice>& message,
   if (!position_.has_value()) position_ = {topic_id_, OffsetOfRecord(run.header, first), epoch};
   fetched_ = {topic_id_, OffsetOfRecord(run.header, last) + 1, epoch};
   records_ += count;
-  Resize(bytes_ + record_bytes);
+  bytes_ += record_bytes;
 }
 
 void RecordFeed::OnEnd(const grpc::Status& status) {
@@ -276,9 +277,10 @@ void RecordFeed::Drop() {
 }
 
 void RecordFeed::Resize(size_t bytes) {
-  context_.buffered_bytes += bytes - bytes_;
   bytes_ = bytes;
-  charge_ = context_.parts.memory.Hold(MemoryUse::kRecords, bytes);
+  const size_t held = bytes + runs_.size() * sizeof(Run);
+  context_.buffered_bytes += held - charge_.bytes();
+  charge_ = context_.parts.memory.Hold(MemoryUse::kRecords, held);
 }
 
 }  // namespace quorum::frontend

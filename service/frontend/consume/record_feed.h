@@ -69,6 +69,8 @@ class RecordFeed {
 
   int64_t records() const { return records_; }
   size_t bytes() const { return bytes_; }
+  // Includes the memory of the runs, which exceeds that of tiny records.
+  size_t held_bytes() const { return charge_.bytes(); }
   // The next message is expected to be large.
   bool has_backlog() const { return has_backlog_; }
   bool is_fetching() const { return is_fetching_; }

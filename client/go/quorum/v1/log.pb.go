@@ -1574,7 +1574,7 @@ type ConsumeRequest struct {
 	// The most batches without an answer, of all partitions together. 0: one. Raise it to handle
 	// partitions concurrently. Without `store_interval`, a partition gets its next batch only when
 	// the position behind the last one is stored. A batch of over 64 KiB already follows the ack. So
-	// two such batches can repeat if the client and its node fail together.
+	// two such batches can repeat if the client fails while its ack cannot be stored.
 	Window uint32 `protobuf:"varint,8,opt,name=window,proto3" json:"window,omitempty"`
 	// No batch is sent while those without an answer have so many bytes. 0: no such limit.
 	WindowBytes uint32 `protobuf:"varint,21,opt,name=window_bytes,json=windowBytes,proto3" json:"window_bytes,omitempty"`
