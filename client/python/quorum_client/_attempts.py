@@ -100,6 +100,8 @@ class Attempts:
         self.hint = 0
         # True if an attempt may share a Batch with other calls (_batcher.py).
         self.may_share = False
+        # The time for which a node may hold an attempt on purpose, so that it is not late.
+        self.due_seconds = 0.0
         self.patience = Patience()
         self.failures = 0
         self.last_failure: Failure | None = None

@@ -3,7 +3,8 @@
 import asyncio
 import dataclasses
 import functools
-from collections.abc import AsyncGenerator, Iterable, Mapping
+import weakref
+from collections.abc import AsyncGenerator, Hashable, Iterable, Mapping
 from typing import Protocol
 
 from ._attempts import Attempts, Kind
@@ -29,7 +30,6 @@ from ._table import TableCore
 from ._tail import TailCore
 from ._tail_many import ManyCore, Starts
 from ._tasks import Guard, spawn
-from ._turns import Lines
 from ._v1 import admin_pb2
 from ._values import (
     Data,
@@ -113,7 +113,7 @@ class ClientCore:
         self._committer_of = functools.lru_cache(_COMMITTERS_MAX)(
             functools.partial(_make_committer, self.nodes, self.timeout)
         )
-        self._lock_lines = Lines()
+        self._lock_lines = weakref.WeakValueDictionary[Hashable, asyncio.Lock]()
         self._guard: Guard | None = None
 
     def close_with_loop(self) -> None:

@@ -71,7 +71,7 @@ def _lease_ttl(txn: TxnRequest) -> float | None:
     return min(put.ttl.ToMilliseconds() for put in txn.puts) / 1000
 
 
-def written(txn: TxnRequest, answer: TxnResponse) -> list[Entry]:
+def _written(txn: TxnRequest, answer: TxnResponse) -> list[Entry]:
     """Returns the entries of the answer, with the values of the request."""
     if len(answer.entries) != len(txn.puts) + len(txn.deletes):
         raise Failure("malformed response: wrong number of entries", grpc.StatusCode.INTERNAL)
@@ -113,7 +113,7 @@ class Committer:
             # A Txn takes no hint, because a follower can repeat it if the leader dies.
             attempts.drop_hint()
             attempts.may_repeat = False
-            return await self._nodes.call(TXN, txn, attempts, lambda answer: written(txn, answer))
+            return await self._nodes.call(TXN, txn, attempts, lambda answer: _written(txn, answer))
         except RefusedError as error:
             raise conflict(error) if error.reason == "CONDITION_FAILED" else error from None
 
@@ -158,7 +158,7 @@ class Committer:
             try:
                 answer = await self._nodes.attempt(COMMIT, request, attempts, lambda one: one)
                 if request.retry or not answer.duplicate:
-                    entries = written(txn, answer.txn)
+                    entries = _written(txn, answer.txn)
                     if self._known and self._known.id == request.txn.topic_id:
                         first = answer.txn.entries[0]
                         self._known.written[first.partition] = first.offset, first.leader_epoch

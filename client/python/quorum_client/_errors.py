@@ -7,7 +7,7 @@ import grpc
 from google.protobuf.message import DecodeError
 from google.rpc import error_details_pb2, status_pb2
 
-from ._v1.key_pb2 import BatchResponse, KeyEntry
+from ._v1.key_pb2 import BatchResponse
 
 _DOMAIN = "quorum.v1"
 _OTHER_CLUSTER = "INCONSISTENT_CLUSTER_ID"
@@ -108,6 +108,14 @@ def invalid(text: str) -> RefusedError:
     return RefusedError(text, grpc.StatusCode.INVALID_ARGUMENT, "INVALID_REQUEST")
 
 
+def unserved(method: str, error: QuorumError) -> RefusedError:
+    text = (
+        f"{method} is not served ({error.message}); upgrade the nodes before this library, and let "
+        "proxies pass the call"
+    )
+    return RefusedError(text, error.code, error.reason, error.metadata)
+
+
 def closed(what: str) -> RefusedError:
     return RefusedError(f"the {what} is closed", grpc.StatusCode.CANCELLED)
 
@@ -122,8 +130,6 @@ class Failure(QuorumError):
     retry_delay = 0.0
     # True if the client has left the node, because it ignored a probe.
     node_silent = False
-    # The value that a false condition has found.
-    found = b""
 
     @classmethod
     def not_sent(cls, message: str) -> Self:
@@ -162,8 +168,6 @@ class Failure(QuorumError):
                     failure.reason, failure.metadata = info.reason, dict(info.metadata)
                 elif detail.Unpack(retry):
                     failure.retry_delay = retry.retry_delay.seconds + retry.retry_delay.nanos / 1e9
-                elif detail.Unpack(entry := KeyEntry()):
-                    failure.found = entry.binary_value or entry.value.encode()
             except DecodeError:
                 continue
         return failure

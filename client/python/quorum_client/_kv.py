@@ -1,7 +1,7 @@
 """The keys of one topic, behind both interfaces."""
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Hashable, Iterable, MutableMapping
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -12,7 +12,6 @@ from ._kv_values import Condition, Entry, Put, encode_txn, entry_of
 from ._link import GET_KEY, LIST
 from ._nodes import Nodes
 from ._rows import check_bytes_max
-from ._turns import Lines
 from ._v1.key_pb2 import GetKeyRequest, ListRequest, TxnRequest, WatchRequest
 from ._values import Data, check_flag, to_bytes
 from ._watch import WatchCore
@@ -34,7 +33,8 @@ class KVCore:
     timeout: float
     # The client stops these when it closes.
     running: set[Stoppable]
-    lines: Lines
+    # The client's waiters for each lock, in their order.
+    lines: MutableMapping[Hashable, asyncio.Lock]
 
     async def get(self, key: Data, stale_ok: bool) -> Entry | None:
         request = GetKeyRequest(

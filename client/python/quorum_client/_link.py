@@ -21,7 +21,7 @@ from ._errors import Failure
 from ._names import Seed
 from ._patience import Patience
 from ._tasks import sparing_tasks
-from ._v1 import admin_pb2, commit_pb2, history_pb2, key_pb2, lead_pb2, log_pb2, turn_pb2
+from ._v1 import admin_pb2, commit_pb2, history_pb2, key_pb2, lead_pb2, log_pb2
 from ._version import __version__
 
 # A caller that has waited this much longer than it expects causes a probe of its node.
@@ -78,10 +78,10 @@ PUT = Method(_KEYS + "Put", key_pb2.PutResponse)
 DELETE = Method(_KEYS + "Delete", key_pb2.DeleteResponse)
 TXN = Method(_KEYS + "Txn", key_pb2.TxnResponse)
 BATCH = Method(_KEYS + "Batch", key_pb2.BatchResponse)
+LOCK = Method(_KEYS + "Lock", key_pb2.LockResponse)
 WATCH = Method(_KEYS + "Watch", key_pb2.WatchResponse)
 COMMIT = Method("/quorum.v1.CommitService/Commit", commit_pb2.CommitResponse)
 HISTORY = Method("/quorum.v1.HistoryService/History", history_pb2.HistoryResponse)
-AWAIT_TURN = Method("/quorum.v1.TurnService/AwaitTurn", turn_pb2.AwaitTurnResponse)
 
 _CALL_ERRORS = (
     grpc.aio.AioRpcError,

@@ -1,54 +1,61 @@
-"""Holds a key with a TTL, by the four rules of docs/keys.md, "A lock".
-
-Only the release has a stamp. The lock's value is unique, so `if_value` settles an unknown outcome.
-"""
+"""Holds a lock through KeyService.Lock. The node has the queue, and the client the lease clock."""
 
 import asyncio
 import contextlib
-import functools
+import copy
 import inspect
 import logging
 import math
 import os
-import re
 import secrets
 import socket
 import threading
 import time
 from collections.abc import Iterable, Iterator
+from datetime import timedelta
 from typing import Any
 
 import grpc
 
 from ._attempts import ENDLESS_SECONDS, Attempts, Kind, is_retryable
-from ._commit import written
 from ._errors import (
     ConflictError,
-    Failure,
     LockLostError,
     QuorumError,
     RefusedError,
     UnknownOutcomeError,
     conflict,
+    unserved,
 )
 from ._kv import KVCore
 from ._kv_values import Condition, Entry, Put, check_ttl
-from ._link import TXN
+from ._link import LOCK
 from ._tasks import spawn
-from ._turns import Turn
-from ._v1.key_pb2 import TxnRequest
+from ._v1.key_pb2 import LockRequest, LockResponse, TxnRequest
 from ._values import Data, check_flag, check_text, check_wait, to_bytes
 
 TTL_SECONDS = 15.0
 
 _LOG = logging.getLogger("quorum_client")
-# The rest of the TTL allows for clocks that run at different rates.
-_LEASE_SHARE = 0.9
+# A lease lasts 0.9 TTL, so this share of the TTL is left after a third.
+_RENEWAL_SHARE = 0.9 - 1 / 3
+# A node holds the call of a waiter for so long at most.
+_WAIT_SECONDS = 2.0
+# A call with less time left passes the client's other waiters, so that it gets a free lock.
+_HURRY_SECONDS = 0.5
 # A call that gives up waits so long for its cleanup, because the program may end next.
 _CLEANUP_WAIT_SECONDS = 0.5
 _PAUSE_SECONDS_MAX = 1.0
 _TOPIC_IS_GONE = {"TOPIC_REPLACED", "UNKNOWN_TOPIC_OR_PARTITION"}
 _LOCK_IS_GONE = {"CONDITION_FAILED", *_TOPIC_IS_GONE}
+
+
+def _false_condition(text: str) -> ConflictError:
+    return ConflictError(text, grpc.StatusCode.ABORTED, "CONDITION_FAILED")
+
+
+def _key_is_gone() -> ConflictError:
+    return _false_condition("its key has expired or was changed, or its topic is gone")
 
 
 def checked_result[Result](result: Result) -> Result:
@@ -91,20 +98,26 @@ class LockCore:
         self.key = to_bytes("key", key)
         self._ttl = check_ttl(ttl)
         holder = f"{socket.gethostname()[:200]}-{os.getpid()}" if holder is None else holder
-        # Scripts use the value without quotes.
-        self._holder = re.sub(r"[^A-Za-z0-9._-]", "_", check_text("holder", holder))
-        seconds = ENDLESS_SECONDS if timeout is None else check_wait(timeout)
-        self._give_up_at = time.monotonic() + (seconds if check_flag("wait", wait) else 0)
+        seconds = ENDLESS_SECONDS if timeout is None else max(0, check_wait(timeout))
+        seconds = seconds if check_flag("wait", wait) else 0
+        self._began = time.monotonic()
+        self._give_up_at = self._began + seconds
+        # The next call, with the last ticket.
+        self._step = LockRequest(
+            topic=kv.topic,
+            partition=kv.partition,
+            binary_key=self.key,
+            nonce=secrets.token_hex(16),
+            holder=check_text("holder", holder),
+            ttl=timedelta(seconds=self._ttl),
+            wait=timedelta(seconds=seconds) if seconds < ENDLESS_SECONDS else None,
+        )
         self.value = b""
         self._topic_id: int | None = None
-        # True if the key may have our value.
+        # True if the key may have our nonce.
         self._may_own = False
-        # The time at which the last successful write was sent.
-        self._sent_at = -math.inf
+        self._lease_end = -math.inf
         self._ended = threading.Event()
-        self._turn: Turn | None = None
-        # The last attempt to acquire, which outlives a cancelled call.
-        self._attempt: asyncio.Task[Entry] | None = None
         self._renewer: asyncio.Task[None] | None = None
         # The task of an asyncio function, which a loss cancels.
         self.work: asyncio.Future[Any] | None = None
@@ -138,13 +151,21 @@ class LockCore:
         if self.loss is not None:
             raise self.loss
 
-    async def acquire(self) -> Entry:
-        """Returns the first write that is known to have committed."""
-        turn = self._turn = Turn(self._kv, self.key, self._give_up_at - time.monotonic())
+    async def acquire(self) -> LockResponse.Held:
+        kv = self._kv
+        # Only the first waiter of a client asks the cluster, because proxies limit streams.
+        line = kv.lines.setdefault((kv.topic, kv.partition, self.key), asyncio.Lock())
+        seconds, is_first = self._give_up_at - _HURRY_SECONDS - time.monotonic(), False
+        patience = max(kv.timeout, seconds) if line.locked() else kv.timeout
         try:
-            grant = await self._compete(turn)
+            if seconds > 0:
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(seconds):
+                        is_first = await line.acquire()
+            grant = await self._compete(time.monotonic() + patience)
         finally:
-            turn.end()
+            if is_first:
+                line.release()
         self._kv.adopt(self)
         self._renewer = spawn(self._keep())
         return grant
@@ -153,7 +174,8 @@ class LockCore:
         self, conditions: Iterable[Condition], puts: Iterable[Put], deletes: Iterable[Data]
     ) -> TxnRequest:
         # The fence comes last, so that an error names the index of the caller's own condition.
-        return self._kv.request([*conditions, self._fence()], puts, deletes, self._topic_id)
+        fence = Condition(self.key, if_value=self.value)
+        return self._kv.request([*conditions, fence], puts, deletes, self._topic_id)
 
     async def write(self, request: TxnRequest) -> list[Entry]:
         if not self.held():
@@ -187,122 +209,95 @@ class LockCore:
     async def _delete(self) -> None:
         left = self._lease_left() if self._renewer else self._ttl
         seconds = min(self._kv.timeout, max(left, _PAUSE_SECONDS_MAX))
-        if self._attempt is not None and not self._renewer:
-            # Otherwise it could commit after the Delete has found no key.
-            with contextlib.suppress(QuorumError, TimeoutError):
-                await asyncio.wait_for(self._attempt, seconds)
         if not self._may_own or self._nodes.closed:
             return
-        request = self._kv.request([self._fence()], [], [self.key], self._topic_id)
         attempts = self._attempts(Kind.IDEMPOTENT, seconds)
         expects_key = self._renewer is not None and self.loss is None
+        gone: QuorumError | None = None
         try:
             if expects_key:
                 # Only a stamp tells a key that was taken away from a Delete that a proxy repeats.
+                request = self.request([], [], [self.key])
                 try:
                     if await self._kv.committer.write_stamped(request, attempts, self._ttl):
                         return
                 except UnknownOutcomeError:
                     expects_key = False
-            await self._nodes.call(TXN, request, attempts, lambda answer: None)
+            self._step.release = True
+            if (await self._call(attempts)).lost and not attempts.in_doubt:
+                gone = _key_is_gone()
         except QuorumError as error:
             if error.reason not in _LOCK_IS_GONE:
                 _LOG.warning("the lock %r was not released, and will expire: %s", self.key, error)
-            # A lease that has ended since the function did is no loss.
-            elif isinstance(error, RefusedError) and expects_key and self._lease_left() > 0:
-                self.stop(error)
+            elif isinstance(error, RefusedError):
+                gone = error
+        # A lease that has ended since the function did is no loss.
+        if gone is not None and expects_key and self._lease_left() > 0:
+            self.stop(gone)
 
-    async def _compete(self, turn: Turn) -> Entry:
-        seconds = self._kv.timeout
-        taken: RefusedError | None = None
-        if await turn.stand_back():
-            seconds = max(self._give_up_at - time.monotonic(), seconds)
+    async def _compete(self, deadline: float) -> LockResponse.Held:
+        is_taken = renews = False
         while True:
-            attempts = self._attempts(Kind.READ, seconds)
+            seconds = deadline - time.monotonic()
+            attempts = self._attempts(Kind.READ, seconds) if renews else self._waits(seconds)
+            attempts.worked = is_taken
             try:
-                return await self._nodes.repeat(attempts, functools.partial(self._shield, attempts))
+                answer = await self._call(attempts)
             except RefusedError as error:
-                if taken is not None and is_retryable(error) and not self._nodes.closed:
-                    raise conflict(taken) from error
-                if error.reason != "CONDITION_FAILED":
-                    raise
-                taken = error
-            if not await turn.await_chance():
-                raise conflict(taken)
-            # A waiter that has seen the lock taken outlasts any outage.
-            seconds = max(self._give_up_at - time.monotonic(), _PAUSE_SECONDS_MAX)
-
-    async def _shield(self, attempts: Attempts) -> Entry:
-        self._attempt = spawn(self._try_to_acquire(attempts))
-        await asyncio.wait([self._attempt])
-        return self._attempt.result()
-
-    async def _try_to_acquire(self, attempts: Attempts) -> Entry:
-        grant = await self._confirm(attempts) if self._may_own else None
-        if grant is None:
-            # With an old value, a delayed attempt could revive a lock that another has held since.
-            self.value = f"{secrets.token_hex(16)}-{self._holder}".encode()
-            self._may_own, self._topic_id = True, None
-            try:
-                grant = await self._put(Condition(self.key, if_absent=True), attempts)
-            except Failure as failure:
-                if failure.found == self.value:
-                    raise Failure.lost("a proxy has sent the attempt twice") from None
-                self._may_own = not failure.proves_refusal
+                is_unserved = error.code is grpc.StatusCode.UNIMPLEMENTED
+                self._may_own = renews or (attempts.in_doubt and not is_unserved)
+                if is_unserved:
+                    raise unserved("KeyService.Lock", error) from None
+                if error.reason == "CONDITION_FAILED":
+                    raise conflict(error) from None
+                if is_taken and is_retryable(error) and not self._nodes.closed:
+                    raise _false_condition(f"another has held the lock {self.key!r}") from error
                 raise
-        if time.monotonic() - self._sent_at >= self._ttl / 3:
-            await self._confirm(attempts)
-        if not self._may_own or self._lease_left() <= 0:
-            raise Failure.lost("the lease ended before the response arrived; raise the ttl")
-        return grant
-
-    async def _confirm(self, attempts: Attempts) -> Entry | None:
-        """Renews the key before the function runs. Returns None if it does not have our value."""
-        try:
-            return await self._put(self._fence(), attempts)
-        except Failure as failure:
-            if failure.reason != "CONDITION_FAILED":
-                raise
-        self._may_own = False
-        return None
+            if answer.HasField("held"):
+                # An answer that is late needs a renewal before the function starts.
+                if self._lease_left() > (0 if renews else _RENEWAL_SHARE * self._ttl):
+                    self.value, self._topic_id = answer.held.value.encode(), answer.topic_id or None
+                    return answer.held
+            elif answer.lost:
+                self._step.nonce, self._step.ticket = secrets.token_hex(16), ""
+            else:
+                # A waiter that has seen the lock taken outlasts any outage.
+                is_taken, deadline = True, self._give_up_at + _PAUSE_SECONDS_MAX
+            renews = answer.HasField("held")
 
     async def _keep(self) -> None:
         error: QuorumError | None = None
         while self.held() and not (error and error.reason in _LOCK_IS_GONE):
-            due = self._sent_at + self._ttl / 3 - time.monotonic()
+            due = self._lease_left() - _RENEWAL_SHARE * self._ttl
             # This timer also ends an attempt that hangs.
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(self._lease_left()):
                     await asyncio.sleep(min(self._ttl / 20, _PAUSE_SECONDS_MAX) if error else due)
-                    error = await self._renew()
+                    error = await self._renew() if self.held() else error
         self.stop(error)
 
     async def _renew(self) -> QuorumError | None:
-        attempts = self._attempts(Kind.READ, self._lease_left())
-
-        async def attempt() -> None:
-            if self.held():
-                await self._put(self._fence(), attempts)
-
         try:
-            await self._nodes.repeat(attempts, attempt)
+            answer = await self._call(self._attempts(Kind.READ, self._lease_left()))
         except QuorumError as error:
             return error
-        return None
+        return None if answer.HasField("held") else _key_is_gone()
 
-    async def _put(self, condition: Condition, attempts: Attempts) -> Entry:
-        """Makes one attempt."""
-        put = Put(self.key, self.value, self._ttl)
-        request = self._kv.request([condition], [put], [], self._topic_id)
-        if condition.if_absent and self._turn is not None:
-            request.turn = self._turn.kind
-        sent_at = time.monotonic()
-        answer = await self._nodes.attempt(TXN, request, attempts, lambda answer: answer)
-        (entry,) = written(request, answer)
-        # A response after the end of the lease must not revive it.
-        if self._renewer is None or self.held():
-            self._sent_at, self._topic_id = sent_at, answer.topic_id or None
-        return entry
+    async def _call(self, attempts: Attempts) -> LockResponse:
+        """Sends the next step, and takes its ticket and its lease."""
+
+        async def attempt() -> LockResponse:
+            step, sent_at = copy.copy(self._step), time.monotonic()
+            step.waited.FromTimedelta(timedelta(seconds=sent_at - self._began))
+            self._may_own = True
+            answer = await self._nodes.attempt(LOCK, step, attempts, lambda answer: answer)
+            self._step.ticket = answer.ticket
+            # A response after the end of the lease must not revive it.
+            if answer.HasField("held") and (self._renewer is None or self.held()):
+                self._lease_end = sent_at + answer.held.valid_for.ToNanoseconds() / 1e9
+            return answer
+
+        return await self._nodes.repeat(attempts, attempt)
 
     def _end(self) -> list[asyncio.Task[None]]:
         self._ended.set()
@@ -310,14 +305,17 @@ class LockCore:
         return [self._renewer] if self._renewer is not None and self._renewer.cancel() else []
 
     def _attempts(self, kind: Kind, seconds: float) -> Attempts:
-        """A put counts as a READ, because it may be repeated, and an error grants nothing."""
+        """A step counts as a READ, because it may be repeated, and an error grants nothing."""
         return Attempts(kind, seconds, first_seconds_max=self._ttl / 6)
 
-    def _fence(self) -> Condition:
-        return Condition(self.key, if_value=self.value)
+    def _waits(self, seconds: float) -> Attempts:
+        """The attempts of a step that the node may hold on purpose."""
+        attempts = Attempts(Kind.READ, seconds)
+        attempts.due_seconds = max(0, min(_WAIT_SECONDS, self._give_up_at - time.monotonic()))
+        return attempts
 
     def _lease_left(self) -> float:
-        return self._sent_at + _LEASE_SHARE * self._ttl - time.monotonic()
+        return self._lease_end - time.monotonic()
 
     def _lost_by(self, cause: QuorumError) -> LockLostError:
         text = f"the lock {self.key!r} in {self._kv.topic} is lost: {cause.message}"
@@ -333,7 +331,7 @@ class LockBase:
             token.
     """
 
-    def __init__(self, core: LockCore, grant: Entry) -> None:
+    def __init__(self, core: LockCore, grant: LockResponse.Held) -> None:
         self._core = core
         self.key = core.key
         self.value = core.value

@@ -175,7 +175,8 @@ class Nodes:
             if attempts.may_share:
                 return unpack(await self._batcher_of(link).call(method, request, attempts, stays))
             attempts.sending = True
-            return unpack(await link.unary(method, request, attempts.wait_seconds(), stays))
+            seconds = attempts.wait_seconds()
+            return unpack(await link.unary(method, request, seconds, stays, attempts.due_seconds))
         except Failure as failure:
             self.note_failure(link, failure)
             if hinted and is_retryable(failure):

@@ -13,6 +13,7 @@ from ._kv_values import UNSET, Changes, Condition, Entry, Put, Unset, conditions
 from ._lock import TTL_SECONDS, LockBase, LockCore, checked_result
 from ._rows import TABLE_BYTES
 from ._thread import LoopThread
+from ._v1.key_pb2 import LockResponse
 from ._values import Data, check_wait
 from ._watch import WatchCore
 
@@ -20,7 +21,7 @@ from ._watch import WatchCore
 class Lock(LockBase):
     """A lock that is held for one call of its function. Any thread may use it."""
 
-    def __init__(self, core: LockCore, grant: Entry, thread: LoopThread) -> None:
+    def __init__(self, core: LockCore, grant: LockResponse.Held, thread: LoopThread) -> None:
         super().__init__(core, grant)
         self._thread = thread
 

@@ -112,6 +112,17 @@ class KVTest(unittest.TestCase):
         self.assertEqual([number for _, number in turns], list(range(12)))
         self.assertIsNone(self.kv.get("lock"))
 
+    def test_a_waiter_gives_up_at_its_limit_and_leaves_the_holder_alone(self):
+        def work(lock):
+            for options in ({"wait": False}, {"timeout": 0.7}):
+                self.assertRaises(ConflictError, self.kv.lock, "lock", self.fail, **options)
+            entry = self.kv.get("lock")
+            self.assertEqual((entry.value, entry.offset), (lock.value, lock.token))
+            return lock.value
+
+        value = self.kv.lock("lock", work, ttl=WAIT, holder="a b/c")
+        self.assertRegex(value, rb"^[0-9a-f]{32}.a_b_c$")
+
     def test_a_replaced_holder_changes_nothing(self):
         def work(lock):
             self.kv.put("lock", "successor")

@@ -11,7 +11,7 @@ from typing import Any
 
 import grpc
 from google.rpc import error_details_pb2, status_pb2
-from quorum_client._v1 import admin_pb2, commit_pb2, key_pb2, lead_pb2, log_pb2, turn_pb2
+from quorum_client._v1 import admin_pb2, commit_pb2, key_pb2, lead_pb2, log_pb2
 from support import WAIT
 
 Step = Callable[[grpc.ServicerContext], None]
@@ -109,8 +109,8 @@ class ScriptedNode:
     `watches`. DescribeCluster, DescribeTopic, ListOffsets, both Gets and History run steps.
 
     Txn and Commit run the steps of `writes`, and one that returns True marks a duplicate. Each
-    Watch of keys takes a list of `key_watches`. AwaitTurn runs the steps of `turns`, and calls
-    the waiter unless one returns False. Each Batch becomes a Talk in `key_batches`."""
+    Watch of keys takes a list of `key_watches`. Lock runs the steps of `locks`, which may return
+    the fields of its answer; otherwise it succeeds. Each Batch becomes a Talk in `key_batches`."""
 
     def __init__(self, port: int = 0, **cluster: Any) -> None:
         # The fields of the answer to DescribeCluster.
@@ -143,11 +143,11 @@ class ScriptedNode:
         self.manys: queue.Queue[Talk] = queue.Queue()
         self.key_batches: queue.Queue[Talk] = queue.Queue()
         self.writes: collections.deque[Step] = collections.deque()
+        # The requests of Txn, Commit and Lock.
         self.write_requests: list[Any] = []
         self.key_watches: collections.deque[list[Any]] = collections.deque()
         self.watch_requests: list[key_pb2.WatchRequest] = []
-        self.turns: collections.deque[Step] = collections.deque()
-        self.turn_requests: list[turn_pb2.AwaitTurnRequest] = []
+        self.locks: collections.deque[Step] = collections.deque()
         self.histories: collections.deque[Step] = collections.deque()
         self.deletions = 0
         # The method and the entries of each request.
@@ -169,6 +169,7 @@ class ScriptedNode:
             grpc.method_handlers_generic_handler("quorum.v1.KeyService", {
                 "Get": unary(self._get_key),
                 "Txn": unary(self._write, key_pb2.TxnRequest.FromString),
+                "Lock": unary(self._lock, key_pb2.LockRequest.FromString),
                 "Batch": grpc.unary_stream_rpc_method_handler(self._batch),
                 "Watch": grpc.unary_stream_rpc_method_handler(self._watch_keys),
             }),
@@ -177,9 +178,6 @@ class ScriptedNode:
             }),
             grpc.method_handlers_generic_handler("quorum.v1.HistoryService", {
                 "History": unary(self._history),
-            }),
-            grpc.method_handlers_generic_handler("quorum.v1.TurnService", {
-                "AwaitTurn": unary(self._await_turn, turn_pb2.AwaitTurnRequest.FromString),
             }),
             grpc.method_handlers_generic_handler("quorum.v1.LogService", {
                 "InitProducer": unary(self._init),
@@ -268,10 +266,15 @@ class ScriptedNode:
             self.histories.popleft()(context)
         return b""
 
-    def _await_turn(self, request: Any, context: Any) -> bytes:
-        self.turn_requests.append(request)
-        called = not self.turns or self.turns.popleft()(context) is not False
-        return turn_pb2.AwaitTurnResponse(called=called).SerializeToString()
+    def _lock(self, request: Any, context: Any) -> bytes:
+        self.write_requests.append(request)
+        number = len(self.write_requests)
+        fields = self.locks.popleft()(context) if self.locks else None
+        if fields is None and not request.release:
+            held = {"valid_for": {"seconds": request.ttl.seconds * 9 // 10}, "leader_epoch": 3,
+                    "offset": number, "value": request.nonce}
+            fields = {"held": held, "topic_id": 7}
+        return key_pb2.LockResponse(ticket=str(number), **fields or {}).SerializeToString()
 
     def _watch_keys(self, data: bytes, context: Any) -> Iterator[bytes]:
         self.watch_requests.append(key_pb2.WatchRequest.FromString(data))
