@@ -27,7 +27,7 @@ class Barrier:
         # The deadline of each caller without an answer.
         self._callers: dict[asyncio.Future[Position], float] = {}
         self._task: asyncio.Task[None] | None = None
-        self.failure: Failure | None = None
+        self._failure: Failure | None = None
 
     async def end(self, deadline: float) -> Position:
         future: asyncio.Future[Position] = asyncio.get_running_loop().create_future()
@@ -38,7 +38,7 @@ class Barrier:
             async with asyncio.timeout(deadline - time.monotonic()):
                 return await future
         except TimeoutError:
-            raise refused(self.failure or Failure.late()) from None
+            raise refused(self._failure or Failure.late()) from None
         finally:
             del self._callers[future]
 
@@ -57,12 +57,12 @@ class Barrier:
                 try:
                     _decide(callers, await self._ask(attempts))
                 except Failure as failure:
-                    self.failure = failure
+                    self._failure = failure
                     await self._nodes.pause(attempts, failure)
                     continue
             except QuorumError as error:
                 _decide(callers, error)
-            attempts = self.failure = None
+            attempts = self._failure = None
 
     async def _ask(self, attempts: Attempts) -> Position:
         topic = log_pb2.ListOffsetsRequest.Topic(topic=self._topic, partitions=[self._partition])

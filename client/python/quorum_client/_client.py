@@ -1,10 +1,11 @@
 """The client behind both interfaces. It runs in one event loop."""
 
 import asyncio
+import contextlib
 import dataclasses
 import functools
 import weakref
-from collections.abc import AsyncGenerator, Hashable, Iterable, Mapping
+from collections.abc import AsyncGenerator, Hashable, Iterable, Iterator, Mapping
 from typing import Protocol
 
 from ._attempts import Attempts, Kind
@@ -343,14 +344,16 @@ class ClientCore:
         return Member(self.nodes, options, work, self.timeout)
 
     async def lead(self, member: Member) -> BaseException | None:
-        with warning_of_stalls(member.name, member.stalls):
-            return await self.run_member(member)
+        with self.stopping(member), warning_of_stalls(member.name, member.stalls):
+            return await member.run()
 
-    async def run_member(self, member: Member) -> BaseException | None:
+    @contextlib.contextmanager
+    def stopping(self, member: Stoppable) -> Iterator[None]:
+        """Stops the member if the client closes during the block."""
         self._check_open()
         self._readers.add(member)
         try:
-            return await member.run()
+            yield
         finally:
             self._readers.discard(member)
 

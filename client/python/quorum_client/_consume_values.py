@@ -3,19 +3,27 @@
 import asyncio
 import contextlib
 import inspect
+import threading
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from datetime import datetime
-from typing import Literal, TypeAlias
+from datetime import datetime, timedelta
+from typing import Literal, Protocol, TypeAlias
 
-from ._cursor import Cursor
-from ._member import LeadOptions
-from ._rows import TABLE_BYTES
-from ._shard import ShardCore
+from ._cursor import set_start
+from ._member import check_on_error, member_id
+from ._v1.log_pb2 import ConsumeRequest
 from ._values import OnError, Record, check_flag, check_int, check_text, check_wait
 
+BATCH_RECORDS = 1000
+
 GroupStart: TypeAlias = Literal["earliest", "latest"] | datetime
+
+
+class _Grant(Protocol):
+    lost: threading.Event
+
+    def is_held(self) -> bool: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,27 +41,27 @@ class Batch:
     records: list[Record]
     token: int = 0
     leader_epoch: int = 0
-    _shard: ShardCore | None = field(default=None, compare=False, repr=False)
+    _grant: _Grant | None = field(default=None, compare=False, repr=False)
 
     @property
     def active(self) -> bool:
         """False once the partition is lost, so that another member may have the same records. It
         stays True while the member stops, or hands the partition over."""
-        return self._shard is None or self._shard.is_held()
+        return self._grant is None or self._grant.is_held()
 
     def wait(self, timeout: float) -> bool:
         """Blocks for so many seconds. Returns True as soon as the partition is lost. An asyncio
         handler has no use for this, because a loss cancels it."""
-        if self._shard is None:
+        if self._grant is None:
             time.sleep(timeout)
             return False
-        return self._shard.lost.wait(check_wait(timeout))
+        return self._grant.lost.wait(check_wait(timeout))
 
 
 # Calls the user's handler, and returns what it has raised.
 Call: TypeAlias = Callable[[Batch], Awaitable[BaseException | None]]
-# Gives the Call for one grant.
-Caller: TypeAlias = Callable[[ShardCore], contextlib.AbstractContextManager[Call]]
+# Gives the Call for one grant of the partition with this name.
+Caller: TypeAlias = Callable[[str], contextlib.AbstractContextManager[Call]]
 
 
 @dataclass(frozen=True)
@@ -80,18 +88,27 @@ class ConsumeOptions:
                 f'start must be "earliest", "latest" or a datetime, not {type(self.start).__name__}'
                 "; to start a partition at an offset, put that position into the group"
             )
-        Cursor(self.topic, 0, self.start, follow=True)
+        check_on_error(self.on_error)
+
+    @property
+    def name(self) -> str:
+        return f"consume {self.topic} in group {self.group}"
 
     def name_of(self, partition: int) -> str:
         return f"consume {self.topic}:{partition} in group {self.group}"
 
-    def for_lead(self) -> LeadOptions:
-        # The name keeps the members of two inputs from splitting the partitions between them.
-        return LeadOptions(
-            self.group, name=self.topic, member=self.member, address="", table=False,
-            table_bytes_max=TABLE_BYTES, append_timeout=None, restart_on_error=True,
-            leave_on_hang=False, on_error=self.on_error,
+    def request(self) -> ConsumeRequest:
+        request = ConsumeRequest(
+            topic=self.topic,
+            group=self.group,
+            member=member_id(self.member),
+            max_records=self.batch_records,
+            window=2**31 - 1,
+            store_interval=timedelta(seconds=self.store_interval) or None,
+            until_end=bool(self.until_end),
         )
+        set_start(request, self.start)
+        return request
 
 
 def calls_in_task(handle: Callable[[Batch], Awaitable[object]]) -> Caller:

@@ -1,226 +1,147 @@
-"""A member of a consumer group: Lead on the group's topic, with a function that reads the input."""
+"""One call of `consume`: its end, and the problems that the node reports (LogService.Consume)."""
 
 import asyncio
 import logging
-import threading
-import time
 
-from ._attempts import ENDLESS_SECONDS
-from ._backlog import Intake
+import grpc
+
 from ._client import ClientCore
+from ._consume_session import ConsumeSession
 from ._consume_values import Caller, ConsumeOptions
-from ._errors import HandlerError, QuorumError, RefusedError, invalid
-from ._feeds import Feeds
-from ._groups import check_group, check_input, is_compacted, suggest_creation
-from ._partition_consumer import Exit, PartitionConsumer, Shared
-from ._shard import ShardCore
+from ._errors import Failure, HandlerError, RecordsGoneError, refused
+from ._grants import Grants
 from ._stalls import Stalls, warning_of_stalls
 from ._tasks import spawn
-from ._values import Owners, Position, Topic
+from ._v1.log_pb2 import ConsumeRequest, ConsumeResponse
 
 _LOG = logging.getLogger("quorum_client")
-_DESCRIBE_SECONDS = 4.0
-# The other partitions wait so long for the end of one, because it may have no leader.
-_END_SECONDS = 1.0
-_OWNERS_SECONDS_FIRST = 0.1
-_OWNERS_SECONDS_MAX = 1.0
-_OF_WHOLE_TOPIC = {"ACCESS_DENIED", "UNAUTHENTICATED", "UNKNOWN_TOPIC_OR_PARTITION"}
 
 
 class Consumer:
-    def __init__(
-        self,
-        client: ClientCore,
-        options: ConsumeOptions,
-        caller: Caller,
-        stop: threading.Event | None = None,
-    ) -> None:
+    def __init__(self, client: ClientCore, options: ConsumeOptions, caller: Caller) -> None:
         self._client = client
         self._options = options
-        self._caller = caller
-        self.member = client.member(options.for_lead(), self._own)
-        self._feeds = Feeds(client.nodes, ENDLESS_SECONDS, worked=True)
-        intake = Intake(self._feeds, options.batch_records)
-        self._shared = Shared(client, options, self.member, intake, stop)
-        # The input's partitions at the start of the call, and now.
-        self._first_count = self._count = 0
-        self._grown = asyncio.Event()
-        self._keeps_standbys = False
-        # For `until_end`: the end of each partition, and the grant that has reached it.
-        self._ends: list[asyncio.Task[Position | QuorumError]] = []
-        self._finished: dict[int, ShardCore] = {}
-        # A partition that has failed counts as finished, so that it does not starve the others.
-        self._failed: set[int] = set()
-        self._busy: set[ShardCore] = set()
+        self._session = ConsumeSession(client.nodes, self, options.request(), client.timeout)
+        self._grants = Grants(options, caller, self)
+        self._handover: asyncio.TimerHandle | None = None
+        self._over = asyncio.Event()
+        # True if `run` cannot return an error.
+        self._cancelled = False
         self._error: BaseException | None = None
 
     async def run(self) -> BaseException | None:
-        """Returns the error that has ended the member, as `Member.run` does."""
-        name = f"consume {self._options.topic} in group {self._options.group}"
-        with warning_of_stalls(name, self._stalls):
-            return await self._run()
+        """Returns the error that has ended the member, after all its handlers have returned. A
+        cancellation makes it leave, and a second one stops it at once."""
+        with self._client.stopping(self), warning_of_stalls(self._options.name, self._stalls):
+            session = spawn(self._run_session())
+            try:
+                await self._over.wait()
+            except asyncio.CancelledError:
+                self._cancelled = True
+                self.leave()
+                await self._over.wait()
+                raise
+            finally:
+                self.stop()
+                try:
+                    # The stream goes on, so that no successor starts while a handler still runs.
+                    await self._grants.close()
+                finally:
+                    session.cancel()
+                    await asyncio.wait([session])
+        return self._error
 
-    async def _run(self) -> BaseException | None:
-        await self._prepare()
-        tasks: list[asyncio.Task[object]] = [spawn(self._follow_topics())]
+    def leave(self) -> None:
+        if not self._grants.is_leaving:
+            self._grants.leave()
+            self._session.send_soon()
+            # A handler gets the group's timeout, even if that of the client is shorter.
+            seconds = self.timeout + self._client.timeout
+            self._handover = asyncio.get_running_loop().call_later(seconds, self.stop)
+            self._stop_if_done()
+
+    def stop(self, error: BaseException | None = None) -> list[asyncio.Task[None]]:
+        """Cancels the handlers. Returns no task, because a handler itself may close the client."""
+        if not self._over.is_set():
+            self._error = self._error or error
+            self._over.set()
+            self._grants.leave()
+            self._grants.cancel_all()
+            if self._handover is not None:
+                self._handover.cancel()
+        return []
+
+    def end(self, error: BaseException) -> None:
+        self._keep(error)
+        self.leave()
+
+    def notify(self, partition: int, error: BaseException) -> None:
         try:
+            if self._options.on_error is not None:
+                self._options.on_error(partition, error)
+        except BaseException as bug:
+            self.end(bug)
+
+    @property
+    def timeout(self) -> float:
+        return self._session.timeout
+
+    def fill(self, request: ConsumeRequest, is_first: bool) -> None:
+        self._grants.fill(request, is_first)
+
+    def on_answer(self) -> None:
+        self._session.send_soon()
+
+    def on_response(self, response: ConsumeResponse, lease_end: float | None) -> None:
+        for warning in response.warnings:
+            _LOG.warning("%s: %s", self._options.name, warning)
+        for problem in response.problems:
+            error = self._error_of(problem)
             if self._options.until_end:
-                self._ends = [spawn(self._end_of(one)) for one in range(self._count)]
-                tasks += self._ends
-                deadline = time.monotonic() + self._client.timeout
-                await asyncio.wait(self._ends, timeout=_END_SECONDS)
-                tasks.append(spawn(self._leave_at_end(deadline)))
-            error = None if self.member.is_leaving else await self._client.run_member(self.member)
+                self._keep(error)
+            else:
+                _LOG.error("%s", error, exc_info=error.__cause__)
+                self.notify(problem.partition, error)
+        self._grants.accept(response, lease_end)
+
+    def on_disconnected(self) -> None:
+        self._stop_if_done()
+
+    def on_lease_over(self) -> None:
+        self._stop_if_done()
+
+    def _stop_if_done(self) -> None:
+        grants = self._grants
+        is_idle = grants.is_empty() and not self._session.is_connected()
+        if grants.is_leaving and (is_idle or not grants.lease.holds()):
+            self.stop()
+
+    async def _run_session(self) -> None:
+        try:
+            await self._session.run()
+        except Exception as error:
+            self.stop(error)
         finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.wait([*tasks, *self._feeds.close()])
-        return self._error or error
+            self.stop()
 
     def _stalls(self) -> Stalls:
-        stalls = self._feeds.stalls()
-        stalls.update({explain: explain() for explain in self._shared.waits})
-        return stalls | self.member.stalls()
-
-    def _end(self, error: BaseException) -> None:
-        self._keep(error)
-        self.member.leave()
+        return {} if self._session.stall is None else {self._session: self._session.stall}
 
     def _keep(self, error: BaseException) -> None:
         """The call returns the first error."""
-        if self._error is None and not self.member.is_cancelled:
+        if self._error is None and not self._cancelled:
             self._error = error
         else:
             _LOG.error("%s", error)
 
-    # --- the topics ---
-
-    async def _prepare(self) -> None:
-        options = self._options
-        if options.group == options.topic:
-            raise invalid(f"{options.topic} cannot be its own group; name another topic as group")
-        check_input(topic := await self._client.describe_topic(options.topic))
-        await self._check_group(topic)
-        self._first_count = self._count = topic.partitions
-        self._shared.is_compacted = is_compacted(topic)
-
-    async def _check_group(self, topic: Topic) -> None:
-        name = self._options.group
-        try:
-            group = await self._client.describe_topic(name)
-        except RefusedError as error:
-            if error.reason != "UNKNOWN_TOPIC_OR_PARTITION":
-                raise
-            text = f"the group {name} does not exist{suggest_creation(name, topic)}"
-            raise RefusedError(text, error.code, error.reason, error.metadata) from None
-        check_group(group, topic)
-        self._keeps_standbys = group.config.get("lead.standbys") == "1"
-
-    async def _end_of(self, partition: int) -> Position | QuorumError:
-        try:
-            return await self._shared.end_of(partition)
-        except QuorumError as error:
-            if error.reason in _OF_WHOLE_TOPIC and not self.member.is_leaving:
-                self._end(error)
-            text = f"{self._options.name_of(partition)}: {error.message}"
-            return type(error)(text, error.code, error.reason, error.metadata)
-
-    async def _follow_topics(self) -> None:
-        was_uncovered = False
-        while True:
-            await asyncio.sleep(_DESCRIBE_SECONDS)
-            try:
-                check_input(topic := await self._client.describe_topic(self._options.topic))
-                self._shared.is_compacted = is_compacted(topic)
-                if topic.partitions != self._count:
-                    await self._check_group(topic)
-                    self._count = topic.partitions
-                    self._grown.set()
-                    self._grown.clear()
-                was_uncovered = False
-            except QuorumError as error:
-                # One look may come just before the group grows too.
-                is_uncovered = error.reason == "INVALID_REQUEST"
-                if error.reason in _OF_WHOLE_TOPIC or (is_uncovered and was_uncovered):
-                    return self._end(error)
-                was_uncovered = is_uncovered
-
-    # --- the end ---
-
-    async def _leave_at_end(self, ends_deadline: float) -> None:
-        pause = _OWNERS_SECONDS_FIRST
-        while True:
-            await asyncio.sleep(pause)
-            if self._busy:
-                pause = _OWNERS_SECONDS_FIRST
-                continue
-            pause = min(2 * pause, _OWNERS_SECONDS_MAX)
-            try:
-                owners = await self._client.owners(self._options.group, self._options.topic)
-            except QuorumError as error:
-                if error.reason in _OF_WHOLE_TOPIC:
-                    return self._end(error)
-                continue
-            if self._busy or not self._has_all_its_partitions(owners):
-                continue
-            if not owners.unowned:
-                return self.member.leave()
-            # The outage that hides an end often leaves partitions of the group unowned too.
-            for end in self._ends if time.monotonic() >= ends_deadline else []:
-                if end.done() and isinstance(missing := end.result(), QuorumError):
-                    return self.member.leave() if self._error else self._end(missing)
-
-    def _has_all_its_partitions(self, owners: Owners) -> bool:
-        """Grants come one by one, and those of a killed predecessor only after a grace period."""
-        me = next((one for one in owners.members if one.member == self.member.id), None)
-        if me is None or (me.standby and not self._keeps_standbys):
-            return False
-        if any(one.tokens and (one.disconnected or one.leaving) for one in owners.members):
-            return False
-        finished = {(index, shard.grant.token) for index, shard in self._finished.items()}
-        return finished.issuperset(me.tokens.items())
-
-    # --- one grant ---
-
-    async def _own(self, shard: ShardCore) -> BaseException | None:
-        """Returns the error that pauses the partition."""
-        self._busy.add(shard)
-        try:
-            if await self._consume(shard):
-                self._finished[shard.grant.partition] = shard
-        except (QuorumError, HandlerError) as error:
-            reason = error.reason if isinstance(error, QuorumError) else ""
-            if shard.lost.is_set() or reason == "PRODUCER_FENCED":
-                return None
-            if reason in _OF_WHOLE_TOPIC:
-                self._end(error)
-            elif not self._options.until_end:
-                return error
-            else:
-                self._keep(error)
-                self._failed.add(shard.grant.partition)
-                self._finished[shard.grant.partition] = shard
-        except Exit as error:
-            self._end(error.__cause__ or error)
-        except Exception as error:
-            self._end(error)
-        finally:
-            self._busy.remove(shard)
-        return None
-
-    async def _consume(self, shard: ShardCore) -> bool:
-        """Returns True if the partition is finished."""
-        options, partition, end = self._options, shard.grant.partition, None
-        if options.until_end:
-            if partition >= len(self._ends) or partition in self._failed:
-                return True
-            if isinstance(found := await asyncio.shield(self._ends[partition]), QuorumError):
-                raise found
-            end = found.offset
-        while partition >= self._count:
-            await self._grown.wait()
-        # The first records of a later partition are newer than the start of the call.
-        is_new = options.start == "latest" and partition >= self._first_count
-        with self._caller(shard) as call:
-            consumer = PartitionConsumer(self._shared, shard)
-            return await consumer.run(call, "earliest" if is_new else options.start, end)
+    def _error_of(self, problem: ConsumeResponse.Problem) -> Exception:
+        partition, status = problem.partition, Failure.of_status(problem.status)
+        status.message = text = f"{self._options.name_of(partition)}: {status.message}"
+        failed = self._grants.failures.get(partition)
+        if status.code is grpc.StatusCode.ABORTED and not status.reason and failed is not None:
+            error = HandlerError(text, partition, failed.first_offset, failed.last_offset)
+            error.__cause__ = failed.error
+            return error
+        if status.code is grpc.StatusCode.OUT_OF_RANGE:
+            return RecordsGoneError(text, status.code, status.reason, status.metadata)
+        return refused(status)

@@ -1,10 +1,8 @@
 """Turns the messages of Tail into events, and knows where the next stream must begin."""
 
-import itertools
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from datetime import datetime
-from typing import cast
 
 import grpc
 
@@ -26,13 +24,14 @@ from ._values import (
 )
 
 
-def in_groups(events: Iterable[Event | Position]) -> Iterator[list[Record] | Event | Position]:
-    """Yields consecutive records as one list."""
-    for kind, group in itertools.groupby(events, type):
-        if kind is Record:
-            yield cast(list[Record], list(group))
-        else:
-            yield from group
+def set_start(request: log_pb2.TailRequest | log_pb2.ConsumeRequest, start: str | datetime) -> None:
+    if isinstance(start, datetime):
+        with naming("start"):
+            request.timestamp_ms = max(0, round(start.timestamp() * 1000))
+    elif start in ("earliest", "latest"):
+        setattr(request, start, True)
+    else:
+        raise ValueError(f'start must be "earliest" or "latest" as text, not {start!r}')
 
 
 class Cursor:
@@ -68,13 +67,8 @@ class Cursor:
         self._by_batch = by_batch
         # The base offset of a batch whose last part may still come.
         self._open_batch: int | None = None
-        if isinstance(start, datetime):
-            with naming("start"):
-                self._start.timestamp_ms = max(0, round(start.timestamp() * 1000))
-        elif isinstance(start, str):
-            if start not in ("earliest", "latest"):
-                raise ValueError(f'start must be "earliest" or "latest" as text, not {start!r}')
-            setattr(self._start, start, True)
+        if isinstance(start, str | datetime):
+            set_start(self._start, start)
         else:
             position = start if isinstance(start, Position) else Position(start)
             check_position("start", position)
@@ -82,14 +76,7 @@ class Cursor:
             self.position = self._delivered = position
         # A bare offset may belong to the topic from before the restore. A table needs whole states.
         if not by_batch and (start == "earliest" or self._topic_id):
-            self.ask_for_restored_offsets()
-
-    def ask_for_restored_offsets(self) -> None:
-        self._start.restored_offsets = True
-
-    @property
-    def topic_id(self) -> int | None:
-        return self._topic_id
+            self._start.restored_offsets = True
 
     @property
     def done(self) -> bool:

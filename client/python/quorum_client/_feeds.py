@@ -109,8 +109,7 @@ class Feeds:
         return [task for task in self._tasks if task.cancel()]
 
     def stalls(self) -> Stalls:
-        """A stream that is not read may hold the news that a stall is over."""
-        stalled = [feed for feed in self._feeds if feed.stall and self.wanted.is_set()]
+        stalled = [feed for feed in self._feeds if feed.stall]
         return {one: f"{one.cursor.topic}:{one.cursor.partition}: {one.stall}" for one in stalled}
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> None:

@@ -63,6 +63,7 @@ DESCRIBE_TOPIC = Method(_ADMIN + "DescribeTopic", admin_pb2.DescribeTopicRespons
 LIST_TOPICS = Method(_ADMIN + "ListTopics", admin_pb2.ListTopicsResponse)
 APPEND_BATCH = Method(_LOG + "AppendBatch", log_pb2.AppendBatchResponse)
 APPEND_STREAM = Method(_LOG + "AppendStream", log_pb2.AppendBatchResponse)
+CONSUME = Method(_LOG + "Consume", log_pb2.ConsumeResponse)
 GET = Method(_LOG + "Get", log_pb2.GetResponse)
 INIT_PRODUCER = Method(_LOG + "InitProducer", log_pb2.InitProducerResponse)
 LIST_OFFSETS = Method(_LOG + "ListOffsets", log_pb2.ListOffsetsResponse)

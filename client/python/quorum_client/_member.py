@@ -64,6 +64,17 @@ def _concerns_whole_topic(error: QuorumError) -> bool:
     return error.reason in _OF_WHOLE_TOPIC or error.code is grpc.StatusCode.UNIMPLEMENTED
 
 
+def check_on_error(on_error: OnError | None) -> None:
+    if on_error is not None and (not callable(on_error) or inspect.iscoroutinefunction(on_error)):
+        raise TypeError("on_error must be a plain function")
+
+
+def member_id(given: str | None) -> str:
+    # The module `random` would give the same numbers to all copies that seed it.
+    unique = f"{socket.gethostname()[:200]}-{os.getpid()}-{secrets.token_hex(3)}"
+    return check_text("member", unique if given is None else given)
+
+
 @dataclass(frozen=True)
 class LeadOptions:
     topic: str
@@ -83,17 +94,13 @@ class LeadOptions:
             check_timeout(self.append_timeout, "append_timeout")
         for flag in ("table", "restart_on_error", "leave_on_hang"):
             check_flag(flag, getattr(self, flag))
-        if self.on_error is not None:
-            if not callable(self.on_error) or inspect.iscoroutinefunction(self.on_error):
-                raise TypeError("on_error must be a plain function")
+        check_on_error(self.on_error)
 
     def join(self) -> LeadRequest.Join:
-        # The module `random` would give the same numbers to all copies that seed it.
-        unique = f"{socket.gethostname()[:200]}-{os.getpid()}-{secrets.token_hex(3)}"
         return LeadRequest.Join(
             topic=check_text("topic", self.topic),
             name=check_text("name", self.name),
-            member=check_text("member", unique if self.member is None else self.member),
+            member=member_id(self.member),
             instance=1 + secrets.randbelow(2**64 - 1),
             address=check_text("address", self.address, 0, _ADDRESS_BYTES_MAX),
         )
@@ -178,28 +185,12 @@ class Member:
         return self._error
 
     @property
-    def id(self) -> str:
-        return self._join.member
-
-    @property
     def name(self) -> str:
         return f"lead {self._join.topic} in group {self._join.name}"
 
     @property
     def shards(self) -> list[ShardCore]:
         return list(self._shards.values())
-
-    @property
-    def is_leaving(self) -> bool:
-        return self._leaving.is_set()
-
-    @property
-    def is_cancelled(self) -> bool:
-        return self._cancelled
-
-    def note_progress(self, partition: int) -> None:
-        """The next failure of the partition gets the shortest pause."""
-        self._pauses.reset(partition)
 
     def stalls(self) -> Stalls:
         topic, stalls = self._join.topic, self._feeds.stalls()

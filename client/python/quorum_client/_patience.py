@@ -34,6 +34,9 @@ class Patience:
     def note_failure(self, failure: Failure) -> None:
         self._moves += failure.node_silent
 
+    def note_move(self) -> None:
+        self._moves += 1
+
     def note_message(self, behind: bool) -> None:
         self.transfer = behind
         if not behind:

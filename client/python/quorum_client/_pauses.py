@@ -20,9 +20,6 @@ class RestartBackoff:
         self._last[partition] = now, pause
         return pause
 
-    def reset(self, partition: int) -> None:
-        self._last.pop(partition, None)
-
     def left(self, partition: int) -> float:
         if partition not in self._last:
             return 0.0

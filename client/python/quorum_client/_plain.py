@@ -10,9 +10,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from types import TracebackType
 from typing import Self
 
-from ._backlog import BATCH_RECORDS
 from ._client import ClientCore
-from ._consume_values import Batch, ConsumeOptions, GroupStart
+from ._consume_values import BATCH_RECORDS, Batch, ConsumeOptions, GroupStart
 from ._credentials import Credentials, Path, Tls, Token
 from ._key_stub import KeyStub
 from ._member import LeadOptions
@@ -357,8 +356,7 @@ class Client:
         `lead.timeout.ms` of the group; after that, their batches are repeated. A handler that runs
         longer causes one warning, and a blocked member logs one about every 10 s.
 
-        Besides its running batch, each partition buffers up to about 3 MiB of records. Each of them
-        also takes about 300 bytes for its objects.
+        With `store_interval`, up to 2 MiB of each partition wait behind its running batch.
 
         Args:
             topic: With cleanup.policy=compact, it needs history.ms. Each write is then a record,

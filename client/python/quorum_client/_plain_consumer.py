@@ -13,7 +13,6 @@ from ._client import ClientCore
 from ._consume_values import Batch, Call, ConsumeOptions
 from ._consumer import Consumer
 from ._plain_lead import await_thread, check_stop, run_until_stop
-from ._shard import ShardCore
 from ._thread import LoopThread
 
 _Job = tuple[Batch, Future[BaseException | None]]
@@ -31,7 +30,9 @@ def _call(handle: Callable[[Batch], object], batch: Batch) -> BaseException | No
 
 
 @contextlib.contextmanager
-def _calls_in_thread(handle: Callable[[Batch], object], shard: ShardCore) -> Iterator[Call]:
+def _calls_in_thread(
+    handle: Callable[[Batch], object], after_call: Callable[[], None], name: str
+) -> Iterator[Call]:
     """One thread takes all batches of a grant, because handlers keep connections by thread."""
     jobs: queue.SimpleQueue[_Job | None] = queue.SimpleQueue()
 
@@ -42,10 +43,11 @@ def _calls_in_thread(handle: Callable[[Batch], object], shard: ShardCore) -> Ite
     async def call(batch: Batch) -> BaseException | None:
         outcome: Future[BaseException | None] = Future()
         jobs.put((batch, outcome))
-        return await await_thread(asyncio.wrap_future(outcome))
+        error = await await_thread(asyncio.wrap_future(outcome))
+        after_call()
+        return error
 
-    name = f"quorum-{shard.topic}:{shard.grant.partition}"
-    threading.Thread(target=serve, name=name, daemon=True).start()
+    threading.Thread(target=serve, name=f"quorum-{name}", daemon=True).start()
     try:
         yield call
     finally:
@@ -63,5 +65,11 @@ def consume(
         raise TypeError("handle must be a plain function; for `async def`, use quorum_client.aio")
     check_stop(stop)
     thread.check_may_wait()
-    consumer = Consumer(client, options, functools.partial(_calls_in_thread, handle), stop)
-    run_until_stop(thread, consumer.member, consumer.run(), stop)
+
+    def look_at_stop() -> None:
+        """The handler may see the event before `run_until_stop` does."""
+        if stop is not None and stop.is_set():
+            consumer.leave()
+
+    consumer = Consumer(client, options, functools.partial(_calls_in_thread, handle, look_at_stop))
+    run_until_stop(thread, consumer, consumer.run(), stop)

@@ -7,18 +7,23 @@ import inspect
 import threading
 from collections.abc import Callable, Coroutine, Iterable, Iterator
 from concurrent.futures import Future, wait
-from typing import Any
+from typing import Any, Protocol
 
 from ._client import ClientCore
 from ._futures import SendFuture
 from ._kv_values import Condition, Entry, Put
-from ._member import LeadOptions, Member
+from ._member import LeadOptions
 from ._rows import TableView
 from ._shard import ShardBase, ShardCore
 from ._thread import LoopThread
 from ._values import Committed, Data, Headers, NewRecord, check_wait
 
 _STOP_POLL_SECONDS = 0.1
+
+
+class _Leaves(Protocol):
+    def leave(self) -> None: ...
+    def stop(self) -> object: ...
 
 
 class ShardTable(TableView):
@@ -190,7 +195,7 @@ def check_stop(stop: threading.Event | None) -> None:
 
 def run_until_stop(
     thread: LoopThread,
-    member: Member,
+    member: _Leaves,
     run: Coroutine[Any, Any, BaseException | None],
     stop: threading.Event | None,
 ) -> None:

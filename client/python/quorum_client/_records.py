@@ -17,7 +17,7 @@ from typing import Any, TypeAlias
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 from ._v1 import record_pb2
-from ._v1.log_pb2 import AppendBatchRequest, TailResponse
+from ._v1.log_pb2 import AppendBatchRequest, ConsumeResponse, TailResponse
 from ._values import Data, Headers, Record, check_int, naming, to_bytes
 
 _Field: TypeAlias = descriptor_pb2.FieldDescriptorProto
@@ -104,9 +104,12 @@ def _make_merged_class() -> Any:
 _Merged = _make_merged_class()
 
 
-def decode(message: TailResponse.Records) -> list[Record]:
-    """Returns the records of all batches."""
-    batches = message.batches[:]
+def decode(message: TailResponse.Records | ConsumeResponse.Batch) -> list[Record]:
+    """Returns the records of all batches. Both messages have them under one field number."""
+    if isinstance(message, TailResponse.Records):
+        batches = message.batches[:]
+    else:
+        batches = message.record_batches[:]
     counts = [len(batch.records) for batch in batches]
     total = sum(counts)
     first = next((batch.records[0] for batch in batches if batch.records), None)

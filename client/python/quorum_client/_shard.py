@@ -115,10 +115,6 @@ class ShardCore:
     def is_active(self) -> bool:
         return not self.ended.is_set() and self._lease.holds()
 
-    def is_held(self) -> bool:
-        """Unlike `is_active`, this stays True after a revoke."""
-        return not self.lost.is_set() and self._lease.holds()
-
     def _refuses_writes(self) -> bool:
         return self.lost.is_set() or self.failure is not None
 

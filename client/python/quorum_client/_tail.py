@@ -76,7 +76,7 @@ class TailCore(Inbox):
         self._changed.set()
 
 
-def explain_reset(reset: Reset) -> str:
+def _explain_reset(reset: Reset) -> str:
     if not reset.restored:
         return f"no longer has the records below offset {reset.offset}"
     return (
@@ -161,7 +161,7 @@ class TailBase:
             if isinstance(event, SnapshotPiece):
                 raise self._gone("begins with an uploaded snapshot")
             if isinstance(event, Reset) and not self._may_reset:
-                raise self._gone(explain_reset(event))
+                raise self._gone(_explain_reset(event))
             self._place.passed(pending.popleft())
         return None
 

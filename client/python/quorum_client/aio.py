@@ -32,9 +32,8 @@ from typing import Any, Self
 from ._aio_kv import KV, Lock, Watch
 from ._aio_lead import Shard, ShardTable
 from ._aio_producer import Producer, Scope
-from ._backlog import BATCH_RECORDS
 from ._client import ClientCore
-from ._consume_values import Batch, ConsumeOptions, GroupStart, calls_in_task
+from ._consume_values import BATCH_RECORDS, Batch, ConsumeOptions, GroupStart, calls_in_task
 from ._consumer import Consumer
 from ._credentials import Credentials, Path, Tls, Token
 from ._key_stub import AioKeyStub as KeyStub

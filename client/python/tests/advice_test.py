@@ -10,7 +10,6 @@ import case_report
 import consume_test
 from consume_test import COMPACT
 from quorum_client import Batch, HandlerError, RefusedError
-from quorum_client._commands import suggest
 from support import WAIT, quorumctl, until
 
 # The exit codes of seek if it refuses, and if it finds nothing to move.
@@ -68,18 +67,18 @@ class AdviceTest(consume_test.WithGroup):
         self.client.create_topic(self.topic)
         self.shell(self.advice("does not exist(?!.*grace).* --config=segment.bytes=1MiB -- "))
         self.client.increase_partitions(self.topic, 2)
-        self.shell(self.advice("has 1 partitions"))
+        self.shell(self.advice("the group has only 1"))
         self.append(self.topic, 0, "a", "bad", "b")
         self.follow(self.advice("to skip the record", self.refuse_bad, batch_records=1), b"b")
 
     def test_an_unfit_group_and_an_input_without_a_history(self) -> None:
         self.new_input(COMPACT)
         # A late paste of a command could shorten a longer history.
-        self.assertEqual(self.advice("set history.ms with quorumctl topic alter$"), "")
+        self.assertEqual(self.advice("set history.ms with .*quorumctl topic alter$"), "")
         self.shell(f"quorumctl topic alter {self.topic} --config=history.ms=1d")
         self.group = self.client.create_topic(f"{self.group}-plain").name
-        self.shell(self.advice("choose another name"))
-        self.group, kv = "GROUP", self.client.kv(self.topic)
+        self.shell(self.advice("needs cleanup.policy=compact"))
+        self.group, kv = "NAME", self.client.kv(self.topic)
         for value in ("small", "large"):
             kv.put("db", value)
         kv.delete("db")
@@ -87,9 +86,6 @@ class AdviceTest(consume_test.WithGroup):
         self.assertEqual(self.values(0), [b"small", b"large", None])
 
     def test_an_invalid_name_gets_no_command(self) -> None:
-        self.assertEqual(suggest("x", "a", "-B._9" + "z" * 244), "; run: quorumctl x")
-        for name in ("", ".", "..", "a b", "$(id)", "a\n", "ä", "z" * 250):
-            self.assertEqual(suggest("x", "a", name), "", name)
         self.group = "a;b"
         self.assertEqual(self.advice("."), "")
 
@@ -152,7 +148,7 @@ class AdviceTest(consume_test.WithGroup):
         self.batches.clear()
         with self.assertLogs("quorum_client", "WARNING") as logs:
             self.drain(start=datetime.datetime(2001, 1, 1, tzinfo=datetime.UTC))
-        self.assertRegex("\n".join(logs.output), f"{self.topic}:0 .* starts at offset")
+        self.assertRegex("\n".join(logs.output), f"{self.topic}:0, and starts behind the snapshot")
         self.assertEqual(self.values(0), [b"a", b"b"])
         topic_id = self.client.describe_topic(self.topic).topic_id
         self.store(0, f'{{"topicId":"{topic_id}","offset":"0"}}')

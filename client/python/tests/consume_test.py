@@ -20,8 +20,6 @@ from unittest import mock
 import case_report
 import quorum_client as quorum
 from quorum_client import Batch, HandlerError, NewRecord, RecordsGoneError, RefusedError, aio
-from quorum_client._consumer import Consumer
-from quorum_client._partition_consumer import Shared
 from quorum_client.testing import DevNode
 from support import ROOT, WAIT, until
 
@@ -44,8 +42,6 @@ class WithNode(unittest.TestCase):
 
 class WithGroup(WithNode):
     def setUp(self) -> None:
-        self.enterContext(mock.patch("quorum_client._consumer._DESCRIBE_SECONDS", 0.05))
-        self.enterContext(mock.patch("quorum_client._pauses._SECONDS_MAX", 0.1))
         self.enterContext(mock.patch.object(logging.getLogger("quorum_client"), "propagate", False))
         self.enterContext(mock.patch("logging.lastResort", logging.NullHandler()))
         self.topic = f"in{next(NUMBERS)}"
@@ -174,55 +170,14 @@ class ConsumeTest(WithGroup):
                                batch_records=1)
         self.assertEqual((self.values(0), self.values(1)), ([b"bad"], [b"good"] * 30))
 
-    def test_with_until_end_a_partition_without_an_end_does_not_starve_the_other(self) -> None:
-        async def end_of(shared: Shared, partition: int) -> quorum.Position:
-            if partition == 0:
-                await asyncio.to_thread(until, "the other one is read", lambda: self.values(1))
-                raise RefusedError("no leader", reason="LEADER_NOT_AVAILABLE")
-            return await real(shared, partition)
-
-        real = Shared.end_of
-        self.enterContext(mock.patch("quorum_client._consumer._END_SECONDS", 0))
-        self.append(self.topic, 1, "good")
-        with mock.patch.object(Shared, "end_of", end_of):
-            self.assertRaisesRegex(RefusedError, f"{self.topic}:0 .*no leader", self.drain)
-        self.assertEqual(self.values(1), [b"good"])
-
-    def test_with_until_end_a_missing_end_limits_the_wait_for_unowned_partitions(self) -> None:
-        async def end_of(shared: Shared, partition: int) -> quorum.Position:
-            raise RefusedError("no leader", reason="LEADER_NOT_AVAILABLE")
-
-        def leave_at_end(consumer: Consumer, deadline: float) -> Any:
-            return real(consumer, 0)
-
-        real, idle = Consumer._leave_at_end, quorum.Owner("m", "", {}, (), False, False)
-        owners = mock.AsyncMock(return_value=quorum.Owners((idle,), (0, 1), 2))
-        self.enterContext(mock.patch.object(Shared, "end_of", end_of))
-        self.enterContext(mock.patch.object(Consumer, "_leave_at_end", leave_at_end))
-        self.enterContext(mock.patch.object(self.client._core, "owners", owners))
-        self.enterContext(mock.patch("quorum_client._member.Member._on_grant"))
-        self.assertRaisesRegex(RefusedError, f"{self.topic}:0 .*no leader", self.drain, member="m")
-
     def test_an_input_that_loses_its_history_ends_the_call(self) -> None:
-        self.enterContext(mock.patch("quorum_client._consumer._DESCRIBE_SECONDS", 0.01))
-        self.append(self.topic, 0, "a")
+        self.topic = self.client.create_topic(
+            f"{self.topic}keys", config={**COMPACT, "history.ms": 86_400_000}).name
+        self.client.kv(self.topic).put("k", "a")
         running = self.start()
         until("the member works", lambda: self.values(0))
-        with mock.patch("quorum_client._groups.is_compacted", return_value=True):
-            self.assertRaisesRegex(RefusedError, "no history.ms", running.result, WAIT)
-
-    def test_only_a_stored_batch_resets_the_pause(self) -> None:
-        def handle(batch: Batch) -> None:
-            if next(outcomes):
-                raise ValueError("flaky")
-
-        outcomes = itertools.chain([1, 1, 0, 1, 0, 1, 1], itertools.repeat(0))
-        self.enterContext(mock.patch("quorum_client._pauses._SECONDS_MAX", 10))
-        self.append(self.topic, 0, *"abc")
-        with self.assertLogs("quorum_client", "ERROR") as logs:
-            self.start(handle, batch_records=1)
-            until("five failures", lambda: len(logs.records) == 5)
-        self.assertEqual([line.args[2] for line in logs.records], [0.1, 0.2, 0.1, 0.1, 0.2])
+        self.client.alter_topic(self.topic, {"history.ms": None})
+        self.assertRaisesRegex(RefusedError, "no history.ms", running.result, WAIT)
 
     def test_a_position_that_is_gone_or_unreadable_is_never_overwritten(self) -> None:
         self.append(self.topic, 0, "a")
@@ -243,7 +198,7 @@ class ConsumeTest(WithGroup):
         def handle(batch: Batch) -> None:
             self.batches.append(batch)
             self.stop.set()
-            self.assertTrue(batch._shard.ended.wait(WAIT), "the partition is revoked")
+            until("the partition is revoked", lambda: batch._grant.revoked)
             self.assertTrue(batch.active and not batch.wait(0))
 
         offsets = self.append(self.topic, 0, "a", "b")
@@ -296,14 +251,14 @@ class ConsumeTest(WithGroup):
         for topic, group, text in [
             (self.topic, "missing", "topic create --partitions=2 .* -- missing$"),
             ("missing", self.group, "UNKNOWN_TOPIC"),
-            (self.topic, self.topic, "its own group"),
+            (self.topic, self.topic, "the topic itself"),
             (self.topic, made("plain", 2, {}), "needs cleanup.policy=compact"),
             (self.topic, made("keys", 2, {**COMPACT, "key.partitioner": "murmur2"}), "partitioner"),
             (self.topic, made("small", 1, COMPACT), "--partitions=2 --force -- .*small$"),
             (f"{self.topic}small", self.group, "and no history.ms"),
             (made("zero", 1, {**COMPACT, "history.ms": "0"}), self.group, "and no history.ms"),
             (self.topic, made("pre", 2, {**COMPACT, "key.partitioner": "prefix"}), "partitioner"),
-            (made("state", 1, {"cleanup.policy": "snapshot"}), self.group, "use a watch"),
+            (made("state", 1, {"cleanup.policy": "snapshot"}), self.group, "policy=snapshot"),
         ]:
             self.assertRaisesRegex(RefusedError, text, self.client.consume, topic, group, print)
 
@@ -315,7 +270,7 @@ class ConsumeTest(WithGroup):
     def test_with_asyncio_a_cancelled_call_lets_its_handler_finish(self) -> None:
         async def handle(batch: Batch) -> None:
             self.batches.append(batch)
-            await batch._shard.wait()
+            await asyncio.to_thread(until, "a revoke", lambda: batch._grant.revoked)
 
         offsets = self.append(self.topic, 0, "a", "b")
         running = self.start_async(handle)

@@ -121,7 +121,7 @@ class KVTest(unittest.TestCase):
             return lock.value
 
         value = self.kv.lock("lock", work, ttl=WAIT, holder="a b/c")
-        self.assertRegex(value, rb"^[0-9a-f]{32}.a_b_c$")
+        self.assertRegex(value, rb"^[0-9a-f]{32}-a_b_c$")
 
     def test_a_replaced_holder_changes_nothing(self):
         def work(lock):

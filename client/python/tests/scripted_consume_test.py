@@ -1,313 +1,251 @@
-"""Tests positions in a restored log, their text in a group, and a consumer's flow control."""
+"""Tests a consumer's lease, answers and streams with a node that the test plays."""
 
-import itertools
+import datetime
 import logging
 import queue
 import threading
-import unittest
 from typing import Any
 from unittest import mock
 
 import case_report
 import quorum_client as quorum
 import scripted_lead_test as scripts
-from quorum_client import Position, RecordsGoneError, Reset, SnapshotEnd
-from quorum_client._cursor import Cursor
-from quorum_client._groups import format_position, parse_position
-from quorum_client._partition_consumer import PartitionConsumer
-from quorum_client._v1.log_pb2 import TailResponse
-from scripted_lead_test import added, ending, grant, send
-from scripted_node import Talk, refuse
+from quorum_client import RefusedError
+from quorum_client._consume_session import ConsumeSession
+from scripted_node import Talk, fail
+from scripted_stalls_test import Warns
 from support import WAIT, until
 
-START = {"progress": {"next_offset": 0, "high_watermark": 113, "topic_id": 7}}
-RESET = {"reset": {"snapshot": {"end_offset": 113}, "kind": "SNAPSHOT_KIND_RESTORED"},
-         "resume_token": b"a", "last_epoch": 4}
-COMPACTED = {**RESET, "reset": {**RESET["reset"], "kind": "SNAPSHOT_KIND_COMPACTED"}}
-END = {"snapshot_end": {"next_offset": 113}}
-REPAIR = "; run: quorumctl seek --group=g --repair -- t:1$"
+
+def batch(partition: int, token: int, offset: int) -> dict[str, Any]:
+    return {"partition": partition, "token": token, "ack": f"{partition}/{token}/{offset}",
+            "record_batches": [{"base_offset": offset, "records": [{"value": b"v"}]}]}
 
 
-def records(*offsets: int) -> dict[str, Any]:
-    batch = {"leader_epoch": 2, "records": [{"offset_delta": offset} for offset in offsets]}
-    return {"records": {"batches": [batch], "next_offset": offsets[-1] + 1}, "last_epoch": 2}
+def grants(partition: int, token: int) -> list[dict[str, int]]:
+    return [{"partition": partition, "token": token}]
 
 
-def restored(*offsets: int, positionless: bool = False) -> dict[str, Any]:
-    message = {**records(*offsets), "resume_token": b"b"}
-    if positionless:
-        del message["records"]["next_offset"], message["last_epoch"]
-    return message
-
-
-class PositionTest(unittest.TestCase):
-    def test_a_position_is_the_start_of_a_tail_request_in_json(self) -> None:
-        self.assertEqual(format_position(Position(0, 0, 2**64 - 1)),
-                         '{"topicId":"18446744073709551615","offset":"0"}')
-        for text, position in [
-            ('{"topicId":"7","offset":"797","lastEpoch":"3"}', Position(797, 3, 7)),
-            (' {"topic_id": 7, "offset": 0, "last_epoch": null}\n', Position(0, None, 7)),
-            ('{"offset":"5","earliest":true,"partition":[],"note":1}', Position(5)),
-        ]:
-            self.assertEqual(parse_position(text.encode()), position)
-
-    def test_all_else_is_no_position(self) -> None:
-        for value in [b"", b"5", b"[]", b"\xff", b"{}", b"[" * 10**5, b'{"offset":null}',
-                      b'{"offset":-1}', b'{"offset":"4611686018427387904"}', b'{"offset":1.5}',
-                      b'{"offset":true}', b'{"offset":[1]}', b'{"offset":1e999}',
-                      b'{"offset":1,"topicId":"x"}', b'{"offset":1,"lastEpoch":-1}']:
-            self.assertRaises(ValueError, parse_position, value)
-
-    def test_only_a_tail_that_can_use_restored_offsets_asks_for_them(self) -> None:
-        for start, by_batch, asks in [
-            ("earliest", False, True), (Position(5, None, 7), False, True), (5, False, False),
-            (Position(5, 3), False, False), ("latest", False, False),
-            (Position(5, None, 7), True, False),
-        ]:
-            cursor = Cursor("t", 0, start, True, by_batch)
-            self.assertEqual(cursor.request().restored_offsets, asks, start)
-
-
-class RestoredTailTest(scripts.Scripted):
-    def read(self, count: int, *messages: dict[str, Any]) -> list[tuple[Any, Position | None]]:
-        """Each event, or a record's offset, with the position behind it."""
-        self.node.tails.append([START, *messages])
-        tail = self.client.tail("t", 0)
-        return [(event.offset if isinstance(event, quorum.Record) else event, tail.position)
-                for event in itertools.islice(tail.events(), count)]
-
-    def test_restored_records_with_positions_follow_an_empty_snapshot(self) -> None:
-        beat = {"progress": {"high_watermark": 113}, "resume_token": b"a"}
-        events = self.read(6, RESET, beat, restored(50, 51), restored(60), END, records(114))
-        self.assertEqual(events[:4], [
-            (Reset(50, True), None), (SnapshotEnd(50), Position(50, None, 7)),
-            (50, Position(51, 2, 7)), (51, Position(52, 2, 7))])
-        self.assertEqual([event for event, _ in events[4:]], [60, 114])
-        self.assertTrue(events[0][0].restored)
-
-    def test_restored_records_without_positions_stay_in_the_snapshot(self) -> None:
-        self.assertEqual(self.read(3, RESET, restored(50, positionless=True), END), [
-            (Reset(113, True), None), (50, None), (SnapshotEnd(113), Position(113, 4, 7))])
-
-    def test_a_restored_snapshot_without_records_keeps_its_reset(self) -> None:
-        end = SnapshotEnd(113), Position(113, 4, 7)
-        self.assertEqual(self.read(2, RESET, END), [(Reset(113, True), None), end])
-        self.assertEqual(self.read(3, RESET, {"snapshot_piece": {"data": b"x"}}, END),
-                         [(Reset(113, True), None), (quorum.SnapshotPiece(b"x"), None), end])
-
-    def test_no_position_lies_inside_a_snapshot_wherever_the_node_starts_again(self) -> None:
-        streams = [[RESET, *(restored(one, positionless=bare) for one in (50, 60)), END]
-                   for bare in (False, True)]
-        for first, second, cut in itertools.product(streams, streams, range(4)):
-            cursor, inside, offsets = Cursor("t", 0, "earliest", True), False, []
-            for message in [START, *first[:cut], *second]:
-                for event in cursor.accept(TailResponse(**message)):
-                    if isinstance(event, Reset):
-                        inside, offsets = True, []
-                    elif isinstance(event, quorum.Record):
-                        offsets.append(event.offset)
-                    else:
-                        self.assertEqual(inside, isinstance(event, SnapshotEnd), event)
-                        inside = False
-            self.assertEqual((inside, offsets, cursor.position.offset), (False, [50, 60], 113))
-
-    def test_a_bare_offset_is_told_that_the_records_were_restored(self) -> None:
-        self.node.tails.append([START, RESET])
-        self.assertRaisesRegex(RecordsGoneError, "was restored.*topic's id",
-                               next, self.client.tail("t", 0, 108))
-
-
-class Consuming(scripts.Scripted):
-    options: dict[str, Any] = {}
-    input_config: dict[str, str] = {}
+class Consuming(Warns, scripts.Scripted):
+    """Each call of the handler waits for its outcome."""
 
     def setUp(self) -> None:
         super().setUp()
-        self.enterContext(mock.patch("quorum_client._backlog.BATCH_RECORDS", 2))
+        for name, seconds in [("TIMEOUT_SECONDS", scripts.TIMEOUT), ("BEAT_SECONDS_MAX", 0.02),
+                              ("SILENCE_SECONDS_MAX", WAIT)]:
+            self.enterContext(mock.patch(f"quorum_client._consume_session._{name}", seconds))
         self.enterContext(mock.patch.object(logging.getLogger("quorum_client"), "disabled", True))
-        self.node.configs = {"g": {"cleanup.policy": "compact"}, "t": self.input_config}
-        self.batches: queue.Queue[quorum.Batch] = queue.Queue()
+        self.calls: queue.Queue[tuple[quorum.Batch, queue.Queue[Any]]] = queue.Queue()
         self.errors: queue.Queue[BaseException] = queue.Queue()
-        self.go = threading.Event()
-        self.addCleanup(self.go.set)
-        self.stop = threading.Event()
+        self.stop, self.over = threading.Event(), threading.Event()
+        self.addCleanup(self.over.set)
         self.running = self.pool.submit(
-            self.client.consume, "t", "g", self.handle, batch_records=2, stop=self.stop,
-            on_error=lambda _, error: self.errors.put(error), **self.options)
-        self.talk = self.admit()
-        self.many: Talk | None = None
+            self.client.consume, "t", "g", self.handle, stop=self.stop,
+            on_error=lambda _, error: self.errors.put(error))
+        self.first = self.next_stream()
 
     def handle(self, batch: quorum.Batch) -> None:
-        self.batches.put(batch)
-        if batch.partition == 0:
-            self.go.wait()
+        self.calls.put((batch, outcome := queue.Queue()))
+        until("the test ends the call", lambda: self.over.is_set() or outcome.qsize())
+        if outcome.qsize() and (error := outcome.get()):
+            raise error
 
-    def open(self, partition: int) -> int:
-        grant(self.talk, partition, 9)
-        self.many = self.many or self.node.manys.get(timeout=WAIT)
-        return added(self.many)[0].id
+    def next_stream(self) -> Any:
+        self.talk = self.node.consumes.get(timeout=WAIT)
+        return self.talk.hear()
 
-    def offsets(self) -> list[int]:
-        return [record.offset for record in self.batches.get(timeout=WAIT).records]
+    def lease(self, seconds: float = WAIT, **fields: Any) -> None:
+        number = self.talk.heartbeats.get(timeout=WAIT)
+        valid_for = datetime.timedelta(seconds=seconds)
+        self.talk.say(lease={"number": number, "valid_for": valid_for}, **fields)
 
-    def stored(self) -> list[Position]:
-        return [parse_position(batch[3][0]) for batch in self.node.batches()]
+    def call(self, offset: int) -> tuple[quorum.Batch, queue.Queue[Any]]:
+        given, outcome = self.calls.get(timeout=WAIT)
+        self.assertEqual(given.records[0].offset, offset)
+        return given, outcome
 
+    def hear(self, field: str) -> Any:
+        """Returns the next request with this field."""
+        while not getattr(request := self.talk.hear(), field):
+            pass
+        return request
 
-class BacklogTest(Consuming):
-    def test_a_stuck_partition_leaves_the_stream_and_returns_at_its_position(self) -> None:
-        stuck, other = self.open(0), self.open(1)
-        send(self.many, stuck, START, records(0))
-        self.assertEqual(self.offsets(), [0])
-        send(self.many, stuck, records(1, 2), records(3), records(4))
-        self.assertEqual(self.many.hear().remove, [stuck])
-        send(self.many, other, START, records(100))
-        self.assertEqual(self.offsets(), [100])
-        self.go.set()
-        (again,) = added(self.many)
-        self.assertEqual((again.tail.offset, again.tail.last_epoch, again.tail.topic_id), (4, 2, 7))
-        self.assertEqual([self.offsets(), self.offsets()], [[1, 2], [3]])
-        self.assertTrue(self.node.manys.empty())
-
-    def test_a_stream_without_room_is_not_read_and_keeps_its_partition(self) -> None:
-        feed = self.open(0)
-        send(self.many, feed, START, records(0, 1, 2))
-        self.assertEqual(self.offsets(), [0])
-        for offset in (3, 4):
-            send(self.many, feed, records(offset))
-        self.assertRaises(queue.Empty, self.many.heard.get, timeout=0.2)
-        self.go.set()
-        until("all is stored", lambda: self.stored()[-1].offset == 5)
-        self.assertTrue(self.many.heard.empty())
-
-    def test_the_first_position_of_a_restored_log_is_that_of_its_first_record(self) -> None:
-        feed = self.open(1)
-        send(self.many, feed, START, RESET, restored(50, 51))
-        until("three positions", lambda: len(self.stored()) == 3)
-        self.assertEqual(self.stored(),
-                         [Position(50, 2, 7), Position(51, 2, 7), Position(52, 2, 7)])
-
-    def test_a_restored_record_without_a_position_never_reaches_the_handler(self) -> None:
-        feed = self.open(1)
-        send(self.many, feed, START, RESET, restored(50, positionless=True))
-        self.assertRegex(str(self.errors.get(timeout=WAIT)), REPAIR)
-        self.assertEqual((self.stored(), self.batches.qsize()), ([], 0))
-
-    def test_records_before_a_reset_are_handled_and_nothing_is_skipped(self) -> None:
-        feed, reset = self.open(1), {"reset": {"start_offset": 8}}
-        send(self.many, feed, START, records(0), reset, records(8))
-        error = self.errors.get(timeout=WAIT)
-        self.assertIsInstance(error, RecordsGoneError)
-        self.assertIn(f"{format_position(Position(1, 2, 7))} is gone", str(error))
-        self.assertRegex(str(error), REPAIR)
-        self.assertEqual((self.offsets(), self.batches.qsize()), ([0], 0))
-        self.assertEqual(self.stored()[-1].offset, 1)
-
-    def test_a_position_above_the_end_is_gone(self) -> None:
-        self.node.rows[b"t"] = {"value": format_position(Position(21, 2, 7))}
-        grant(self.talk, 1, 9)
-        self.assertRegex(str(self.errors.get(timeout=WAIT)), f"the log ends at offset 0{REPAIR}")
-        self.assertEqual(self.stored(), [])
-
-    def test_lost_records_pause_the_partition(self) -> None:
-        feed = self.open(1)
-        send(self.many, feed, START, records(0))
-        self.many.say(entries=[{"id": feed, "end": ending("RECORDS_LOST")}])
-        self.assertRegex(str(self.errors.get(timeout=WAIT)), f"^RECORDS_LOST.*{REPAIR}")
-        self.assertTrue(self.talk.hear().HasField("release"))
+    def settle(self) -> None:
+        """Proves that the client has taken all responses, and has started no call."""
+        self.talk.say(problems=[{"partition": 9, "status": {"code": 9}}])
+        self.errors.get(timeout=WAIT)
+        self.assertRaises(queue.Empty, self.calls.get, timeout=0.1)
 
 
-class CompactedInputTest(Consuming):
-    input_config = {"cleanup.policy": "compact", "history.ms": "1000"}
+class LeaseTest(Consuming):
+    def test_a_batch_waits_for_a_lease(self) -> None:
+        self.talk.say(batches=[batch(0, 5, 1)])
+        self.lease(0)
+        self.settle()
+        self.lease()
+        self.call(1)[1].put(None)
+        request = self.hear("acks")
+        self.assertEqual(request.acks, ["0/5/1"])
+        self.assertEqual((self.first.leased, request.leased), (False, True))
 
-    def test_a_new_group_does_not_skip_the_records_of_a_snapshot(self) -> None:
-        feed = self.open(1)
-        send(self.many, feed, START, COMPACTED, restored(50, positionless=True), END, records(113))
-        self.assertIsInstance(error := self.errors.get(timeout=WAIT), RecordsGoneError)
-        self.assertRegex(str(error), f"has no position.*below offset 113{REPAIR}")
-        self.assertEqual((self.stored(), self.batches.qsize()), ([], 0))
+    def check_gives_back(self, given: quorum.Batch, outcome: queue.Queue[Any]) -> None:
+        self.assertTrue(given.wait(WAIT))
+        self.settle()
+        self.assertFalse(given.active)
+        self.assertFalse(any(request.returned for request in list(self.talk.heard.queue)))
+        outcome.put(None)
+        request = self.hear("returned")
+        self.assertEqual((request.returned, request.acks), (["0/5/1"], []))
+        self.talk.say(batches=[batch(0, 5, 3)])
+        self.settle()
 
-    def test_a_new_group_passes_an_empty_snapshot(self) -> None:
-        feed = self.open(1)
-        send(self.many, feed, START, COMPACTED, END, records(113))
-        self.assertEqual((self.offsets(), self.stored()[0].offset), ([113], 113))
-        self.assertTrue(self.errors.empty())
+    def test_a_batch_that_outlasts_the_lease_is_returned_even_after_a_success(self) -> None:
+        self.lease(batches=[batch(0, 5, 1), batch(0, 5, 2)])
+        given, outcome = self.call(1)
+        self.lease(0)
+        self.assertTrue(given.wait(WAIT))
+        self.lease()
+        self.check_gives_back(given, outcome)
 
-
-class IntervalTest(Consuming):
-    # No position is due during a test.
-    options = {"store_interval": 1e9}
-
-    def handle(self, batch: quorum.Batch) -> None:
-        self.batches.put(batch)
-        if batch.records[0].offset == 13:
-            raise ValueError("bad")
-
-    def handle_two_batches(self) -> int:
-        feed = self.open(1)
-        send(self.many, feed, START, records(0, 1, 2))
-        self.assertEqual([self.offsets(), self.offsets()], [[0], [1, 2]])
-        self.assertEqual(self.stored_offsets(), [0])
-        return feed
-
-    def stored_offsets(self) -> list[int]:
-        return [position.offset for position in self.stored()]
-
-    def test_a_revoke_stores_the_position_before_the_release(self) -> None:
-        self.handle_two_batches()
-        self.talk.say(revoke=scripts.held((1, 9)))
-        self.assertTrue(self.talk.hear().HasField("release"))
-        self.assertEqual(self.stored_offsets(), [0, 3])
-
-    def test_a_loss_stores_nothing(self) -> None:
-        feed = self.handle_two_batches()
-        self.talk.say(lost=scripts.held((1, 9)))
-        self.assertEqual(self.many.hear().remove, [feed])
-        self.assertEqual(self.stored_offsets(), [0])
-
-    def test_the_position_is_stored_before_a_skip_is_suggested(self) -> None:
-        feed = self.handle_two_batches()
-        send(self.many, feed, records(13))
-        self.assertRegex(str(self.errors.get(timeout=WAIT)),
-                         "run: quorumctl seek --group=g --skip=13 --topic-id=7 -- t:1$")
-        self.assertEqual(self.stored_offsets(), [0, 3])
-
-    def test_a_gone_position_is_stored_before_its_advice(self) -> None:
-        feed, reset = self.handle_two_batches(), {"reset": {"start_offset": 8}}
-        send(self.many, feed, reset)
-        self.assertRegex(str(self.errors.get(timeout=WAIT)), f'"offset":"3".*{REPAIR}')
-        self.assertEqual(self.stored_offsets(), [0, 3])
-
-    def test_a_failed_store_suggests_no_skip(self) -> None:
-        feed = self.handle_two_batches()
-        self.node.appends.append(refuse("RESTORING"))
-        send(self.many, feed, records(13))
-        self.assertRegex(str(self.errors.get(timeout=WAIT)), "^RESTORING: by the script$")
-        self.assertTrue(self.talk.hear().HasField("release"))
-        self.assertEqual(self.stored_offsets(), [0, 3])
-
-    def test_positions_are_due_at_multiples_of_the_interval(self) -> None:
-        for first in (20.0, 27.5):
-            one = PartitionConsumer(mock.Mock(**{"options.store_interval": 10}), mock.Mock())
-            self.assertEqual([one._note(Position(1), now) for now in (first, 29.9, 30.0)],
-                             [False, False, True])
-
-    def test_a_bad_interval_is_refused(self) -> None:
-        for interval, kind in [(-1, ValueError), (float("nan"), ValueError), ("1s", TypeError)]:
-            self.assertRaisesRegex(kind, "store_interval", self.client.consume, "t", "g", print,
-                                   store_interval=interval)
+    def test_a_late_lease_hides_no_gap(self) -> None:
+        self.lease(batches=[batch(0, 5, 1)])
+        given, outcome = self.call(1)
+        # As after a pause of the process: the lease is over, and its timer has not run yet.
+        given._grant.lease.until = 0
+        self.lease()
+        self.check_gives_back(given, outcome)
 
 
-class ShortIntervalTest(Consuming):
-    options = {"store_interval": 0.05}
+class GrantTest(Consuming):
+    def test_a_new_grant_waits_for_the_handler_of_the_lost_one(self) -> None:
+        self.lease(batches=[batch(0, 5, 1)])
+        old, outcome = self.call(1)
+        self.talk.say(lost=grants(0, 5), batches=[batch(0, 6, 1)])
+        self.assertTrue(old.wait(WAIT))
+        self.settle()
+        outcome.put(None)
+        self.call(1)[1].put(None)
+        self.assertEqual(self.hear("acks").acks, ["0/6/1"])
 
-    def test_an_idle_partition_stores_its_position_and_goes_on(self) -> None:
-        feed = self.open(1)
-        send(self.many, feed, START)
-        for offset in (0, 1):
-            send(self.many, feed, records(offset))
-            until("it is stored", lambda: Position(offset + 1, 2, 7) in self.stored())
-        self.assertEqual([position.offset for position in self.stored()], [0, 1, 2])
+    def test_a_revoke_lets_the_running_batch_finish_and_returns_the_next(self) -> None:
+        self.lease(batches=[batch(0, 5, offset) for offset in (1, 2, 3)])
+        given, outcome = self.call(1)
+        self.talk.say(revoked=grants(0, 5))
+        self.settle()
+        self.assertTrue(given.active)
+        outcome.put(None)
+        request = self.hear("returned")
+        self.assertEqual((request.acks, request.returned), (["0/5/1"], ["0/5/2"]))
+
+    def test_the_text_of_a_failure_is_short_and_valid(self) -> None:
+        class OddError(Exception):
+            def __repr__(self) -> str:
+                return "\udc80" + "x" * 5_000_000
+
+        self.lease(batches=[batch(0, 5, 1)])
+        self.call(1)[1].put(OddError())
+        self.assertEqual(self.hear("failed").failed[0].message, "?" + "x" * 1023)
+
+    def test_a_slow_handler_and_its_hang_are_named(self) -> None:
+        with self.warns("consume t:0 in group g", "offsets 1 to 1 is still running"):
+            with mock.patch("quorum_client._consumer.Consumer.timeout", 0.01):
+                self.lease(batches=[batch(0, 5, 1)])
+                self.call(1)
+                self.talk.say(revoked=grants(0, 5))
+                self.assertIsInstance(self.errors.get(timeout=WAIT), TimeoutError)
+
+
+class StreamTest(Consuming):
+    def test_a_new_stream_repeats_the_token_and_all_answers(self) -> None:
+        self.lease(resume_token="r", batches=[batch(0, 5, offset) for offset in (1, 2, 3)])
+        self.call(1)[1].put(None)
+        _, running = self.call(2)
+        self.talk.say(batches=[batch(1, 6, 7), batch(1, 6, 8)])
+        self.call(7)[1].put(ValueError())
+        self.hear("failed")
+        for end in fail("UNAVAILABLE"), None:
+            self.talk.end(end)
+            first = self.next_stream()
+            self.assertEqual((first.member, first.resume_token, first.leased),
+                             (self.first.member, "r", False))
+            self.assertEqual((first.acks, first.running, [one.ack for one in first.failed]),
+                             (["0/5/1"], ["0/5/2", "0/5/3"], ["1/6/7"]))
+        running.put(None)
+        self.assertEqual(self.hear("acks").acks, ["0/5/2"])
+
+    def fall_silent(self, **last: Any) -> Talk:
+        silent, limits = self.talk, mock.Mock(side_effect=[0.01] + [WAIT] * 9)
+        self.hear("number")
+        self.enterContext(mock.patch.object(ConsumeSession, "_silence", limits))
+        silent.say(**last)
+        self.next_stream()
+        return silent
+
+    def test_a_silent_stream_stays_open_until_the_next_has_a_lease(self) -> None:
+        silent = self.fall_silent(resume_token="r")
+        self.assertFalse(silent.ended.wait(0.1))
+        self.lease()
+        self.assertTrue(silent.ended.wait(WAIT))
+
+    def test_a_silent_stream_without_a_token_is_closed_at_once(self) -> None:
+        self.assertTrue(self.fall_silent().ended.wait(WAIT))
+
+    def test_a_batch_that_has_silenced_two_streams_gets_its_time_on_the_third(self) -> None:
+        def silence(session: ConsumeSession) -> float:
+            return 0.01 if session._is_leased else WAIT
+
+        self.enterContext(mock.patch.object(ConsumeSession, "_silence", silence))
+        for _ in range(2):
+            self.lease()
+            self.next_stream()
+        self.lease()
+        self.assertRaises(queue.Empty, self.node.consumes.get, timeout=0.5)
+
+    def test_a_node_without_the_call_gets_advice(self) -> None:
+        self.talk.end(fail("UNIMPLEMENTED"))
+        self.assertRaisesRegex(RefusedError, "upgrade the nodes", self.running.result, WAIT)
+
+    def test_only_the_first_lease_has_a_time_limit(self) -> None:
+        self.client._core.timeout = 0.2
+        self.assertRaisesRegex(RefusedError, "DEADLINE", self.client.consume, "t", "g", print)
+
+    def test_an_outage_and_the_warnings_of_the_node_are_logged(self) -> None:
+        with self.warns("consume t in group g: no leader"):
+            self.lease(warnings=["no leader"])
+        with self.warns("consume t in group g is blocked", "UNAVAILABLE"):
+            self.node.close()
+        self.stop.set()
+        self.assertIsNone(self.running.result(WAIT))
+
+
+class StopTest(Consuming):
+    def test_a_stop_returns_later_batches_and_brings_its_last_ack_to_another_stream(self) -> None:
+        self.lease(batches=[batch(0, 5, 1)])
+        given, outcome = self.call(1)
+        self.client._core.timeout = 0
+        self.stop.set()
+        self.hear("leave")
+        self.talk.say(batches=[batch(1, 6, 7)])
+        self.assertEqual(self.hear("returned").returned, ["1/6/7"])
+        self.assertTrue(given.active)
+        outcome.put(None)
+        self.hear("acks")
+        self.talk.end(fail("UNAVAILABLE"))
+        first = self.next_stream()
+        self.assertEqual((first.leave, first.acks, first.returned), (True, ["0/5/1"], ["1/6/7"]))
+        self.talk.end()
+        self.assertIsNone(self.running.result(WAIT))
+
+    def test_a_stop_ends_with_the_lease_but_waits_for_the_handler(self) -> None:
+        self.lease(batches=[batch(0, 5, 1)])
+        given, outcome = self.call(1)
+        self.stop.set()
+        self.hear("leave")
+        self.lease(0)
+        self.assertTrue(given.wait(WAIT))
+        self.assertRaises(TimeoutError, self.running.result, 0.1)
+        outcome.put(None)
+        self.assertIsNone(self.running.result(WAIT))
 
 
 if __name__ == "__main__":

@@ -89,8 +89,10 @@ def _talks(talks: queue.Queue[Talk], answer: Any) -> Callable[..., Iterator[byte
             for message in requests:
                 if getattr(message, "heartbeat", None) and message.heartbeat.number:
                     talk.heartbeats.put(message.heartbeat.number)
-                else:
-                    talk.heard.put(message)
+                    continue
+                if getattr(message, "number", 0):
+                    talk.heartbeats.put(message.number)
+                talk.heard.put(message)
         talk.ended.set()
         talk.end()
 
@@ -140,6 +142,7 @@ class ScriptedNode:
         # The topic id of each request in `requests`.
         self.topic_ids: list[int] = []
         self.leads: queue.Queue[Talk] = queue.Queue()
+        self.consumes: queue.Queue[Talk] = queue.Queue()
         self.manys: queue.Queue[Talk] = queue.Queue()
         self.key_batches: queue.Queue[Talk] = queue.Queue()
         self.writes: collections.deque[Step] = collections.deque()
@@ -183,6 +186,8 @@ class ScriptedNode:
                 "InitProducer": unary(self._init),
                 "ListOffsets": unary(self._list_offsets),
                 "Get": unary(self._get),
+                "Consume": duplex(_talks(self.consumes, log_pb2.ConsumeResponse),
+                                  log_pb2.ConsumeRequest.FromString),
                 "AppendBatch": unary(self._append),
                 "AppendStream": duplex(self._stream),
                 "TailMany": duplex(self._tail, log_pb2.TailManyRequest.FromString),
