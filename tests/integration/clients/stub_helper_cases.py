@@ -48,8 +48,8 @@ def hang(context):
 class Cases(unittest.TestCase):
     """A subclass sets `cluster`, and has the methods `built` and `shell`.
 
-    `built()` returns the README's commands that have built the controller, and the words
-    that run it. `shell(command, folder)` runs a command that must succeed."""
+    `built()` returns the README's commands that have built the controller, and the words that run
+    it. `shell(command, folder)` runs a command that must succeed."""
 
     def control(self, words, nodes, topic="orders", shards=3, folder=ROOT):
         """Runs a controller to its end, and returns its output."""
