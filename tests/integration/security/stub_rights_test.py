@@ -5,7 +5,6 @@ usage: stub_rights_test.py QUORUMD QUORUMCTL
 
 import os
 import time
-from typing import Any
 
 import case_report
 import grpc
@@ -13,7 +12,7 @@ from gate_support import alter_access, call, grant
 from key_case import KIB
 from secure_cluster import ANONYMOUS, SecureCluster
 from stub_locker import Locker
-from stub_worker import WorkerCase
+from stub_worker import Worker, WorkerCase
 from tenant_case import TenantCase
 
 
@@ -29,7 +28,7 @@ class ConsumeRightsTest(WorkerCase):
         token = self.cluster.issuer.token(subject)
         return self.enterContext(self.cluster.channel(node, ANONYMOUS, token))
 
-    def assert_denied(self, worker: Any, missing: dict[str, str]) -> None:
+    def assert_denied(self, worker: Worker, missing: dict[str, str]) -> None:
         end = worker.await_end()
         self.assertEqual(end.reason, "ACCESS_DENIED", end)
         self.assertEqual(f"ACCESS_ROLE_{end.metadata['role'].upper()}", missing["role"])
@@ -41,7 +40,8 @@ class ConsumeRightsTest(WorkerCase):
         for index in range(3):
             grants = self.needed(f"lacks{index}")
             missing = grants.pop(index)
-            alter_access(self.cluster, put_grants=grants)
+            # The role on another topic must not count.
+            alter_access(self.cluster, put_grants=[*grants, missing | {"topic": "other"}])
             for node in self.cluster.addresses:
                 worker = self.worker(self.channel(f"lacks{index}", node))
                 self.assert_denied(worker, missing)
