@@ -232,7 +232,7 @@ class KeyBatchTest extends KeysFixture {
           kv.lock("k", options, lock -> lock.txn(Txn.builder().put("a", "b").build()));
           return true;
         });
-    keys.txns.take().reply(written(5));
+    ScriptedKeys.hold(keys.locks.take(), 5);
     keys.commits.take().reply(COMMITTED);
     keys.commits.take().reply(COMMITTED);
     assertTrue(locked.get() && keys.batches.isEmpty());

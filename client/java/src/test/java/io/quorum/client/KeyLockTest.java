@@ -1,83 +1,74 @@
 package io.quorum.client;
 
-import static com.google.protobuf.ByteString.copyFromUtf8;
 import static io.quorum.client.ScriptedKeys.failure;
+import static io.quorum.client.ScriptedKeys.hold;
 import static io.quorum.client.ScriptedKeys.start;
 import static io.quorum.client.ScriptedKeys.written;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import com.google.protobuf.Any;
 import io.grpc.Status;
-import io.grpc.protobuf.StatusProto;
-import io.quorum.v1.AwaitTurnResponse;
 import io.quorum.v1.CommitResponse;
-import io.quorum.v1.KeyEntry;
-import io.quorum.v1.Turn;
-import io.quorum.v1.TxnRequest;
-import io.quorum.v1.TxnResponse;
+import io.quorum.v1.LockRequest;
+import io.quorum.v1.LockResponse;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.List;
-import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import org.junit.jupiter.api.Test;
 
 /** The holder's rules, after answers that are late or lost. */
 class KeyLockTest extends KeysFixture {
+  private static final LockResponse LOST =
+      LockResponse.newBuilder().setTicket("lost").setLost(true).build();
+
   private final CompletableFuture<KV.Lock> entered = new CompletableFuture<>();
   private final CompletableFuture<Thread> caller = new CompletableFuture<>();
   private final CompletableFuture<Boolean> leave = new CompletableFuture<>();
 
   @Test
-  void waiterTakesNewValueAndRenewalSettlesUnknownOutcome() throws Exception {
+  void repeatedReleaseIsNoLoss() throws Exception {
     var call = lock(600);
-    var first = expect("acquire");
-    first.refuse("CONDITION_FAILED");
-    keys.turns.take().reply(AwaitTurnResponse.newBuilder().setCalled(true).build());
-    var second = expect("acquire");
-    second.fail(Status.UNAVAILABLE);
-    expect("renew").refuse("CONDITION_FAILED");
-    var third = expect("acquire");
-    third.fail(Status.UNAVAILABLE);
-    expect("renew").reply(written(5));
-    assertEquals(3, Set.copyOf(List.of(value(first), value(second), value(third))).size());
-    assertEquals(value(third), entered.get().value());
-    assertTrue(value(third).matches("[0-9a-f]{32}-[\\w.-]+-" + ProcessHandle.current().pid()));
+    KV.Lock lock = grant();
     leave.complete(true);
-    // The first attempt has deleted the key, so this is no loss.
     keys.commits.take().fail(Status.UNIMPLEMENTED);
-    expect("delete").fail(Status.UNAVAILABLE);
-    expect("delete").refuse("CONDITION_FAILED");
+    expect("release").fail(Status.UNAVAILABLE);
+    expect("release").reply(LOST);
     call.get();
-    assertFalse(entered.get().held());
+    assertFalse(lock.held());
   }
 
   @Test
-  void lateGrantIsRenewedBeforeTheFunctionRuns() throws Exception {
-    var call = lock(3);
-    // Each timeout doubles the limit of an attempt, until it is above the TTL.
-    var timedOut =
-        ScriptedNode.status("REQUEST_TIMED_OUT", Map.of("outcome", "refused")).toBuilder()
-            .setCode(Status.Code.DEADLINE_EXCEEDED.value())
-            .build();
-    for (int i = 0; i < 4; i++) {
-      keys.txns.take().answers().onError(StatusProto.toStatusException(timedOut));
-    }
-    var late = keys.txns.take();
-    Thread.sleep(2800);
-    late.reply(written(5));
-    var renewal = expect("renew");
-    assertFalse(entered.isDone());
-    renewal.reply(written(6));
+  void releaseWithoutStampFindsLoss() throws Exception {
+    var call = lock(600);
     grant();
-    assertEquals(new Token(3, 5), entered.get().token());
+    leave.complete(true);
+    keys.commits.take().fail(Status.UNIMPLEMENTED);
+    expect("release").reply(LOST);
+    failure(LockLostException.class, call);
+  }
+
+  @Test
+  void lateGrantIsRenewedBeforeTheFunctionRunsAndItsLossTakesNewNonce() throws Exception {
+    var call = lock(3);
+    var late = expect("acquire");
+    Thread.sleep(1100);
+    hold(late, 5);
+    expect("renew").reply(LOST);
+    var next = keys.locks.take();
+    while (!next.request().getTicket().isEmpty()) {
+      // On a busy machine, the renewal has timed out.
+      next.reply(LOST);
+      next = keys.locks.take();
+    }
+    assertFalse(entered.isDone());
+    assertNotEquals(late.request().getNonce(), next.request().getNonce());
+    hold(next, 9);
+    assertEquals(new Token(3, 9), grant().token());
     client.close();
     entered.get().awaitEnd();
     leave.complete(true);
@@ -90,11 +81,11 @@ class KeyLockTest extends KeysFixture {
     KV.Lock lock = grant();
     var renewal = expect("renew");
     Thread.sleep(300);
-    renewal.reply(written(6));
+    hold(renewal, 9);
     Thread.sleep(2410);
     assertFalse(lock.held());
-    while (!keys.txns.isEmpty()) {
-      expect("renew").reply(written(6));
+    while (!keys.locks.isEmpty()) {
+      hold(expect("renew"), 9);
     }
     var lost =
         assertThrows(ConflictException.class, () -> lock.txn(Txn.builder().put("a", "").build()));
@@ -107,12 +98,10 @@ class KeyLockTest extends KeysFixture {
   void refusedRenewalEndsTheLock() throws Exception {
     var call = lock(9);
     KV.Lock lock = grant();
-    var renewal = expect("renew");
-    assertEquals(7, renewal.request().getTopicId());
-    renewal.refuse("TOPIC_REPLACED");
+    expect("renew").reply(LOST);
     lock.awaitEnd();
     leave.complete(true);
-    assertEquals("TOPIC_REPLACED", failure(LockLostException.class, call).reason());
+    assertEquals("CONDITION_FAILED", failure(LockLostException.class, call).reason());
   }
 
   @Test
@@ -123,19 +112,16 @@ class KeyLockTest extends KeysFixture {
     lock.awaitEnd();
     leave.complete(true);
     assertEquals(Status.Code.CANCELLED, failure(LockLostException.class, call).code());
-    assertTrue(keys.txns.isEmpty());
+    assertTrue(keys.locks.isEmpty());
   }
 
   @Test
-  void interruptedCallDeletesItsKeyAfterItsAttempt() throws Exception {
+  void interruptedCallReleasesByItsNonce() throws Exception {
     var call = lock(600);
     var attempt = expect("acquire");
     caller.get().interrupt();
-    failure(UnknownOutcomeException.class, call);
-    assertNull(keys.txns.poll(200, MILLISECONDS));
-    attempt.reply(written(5));
-    var fence = expect("delete").request().getConditions(0);
-    assertEquals(value(attempt), fence.getIfBinaryValue().toStringUtf8());
+    failure(RefusedException.class, call);
+    assertEquals(attempt.request().getNonce(), expect("release").request().getNonce());
   }
 
   @Test
@@ -144,7 +130,10 @@ class KeyLockTest extends KeysFixture {
     grant();
     leave.complete(true);
     var release = keys.commits.take();
-    assertTrue(release.request().getTxn().getTimeout().getSeconds() < 3);
+    var txn = release.request().getTxn();
+    assertTrue(txn.getTimeout().getSeconds() < 3);
+    assertEquals(7, txn.getTopicId());
+    assertEquals(entered.get().value(), txn.getConditions(0).getIfBinaryValue().toStringUtf8());
     release.reply(CommitResponse.newBuilder().setTxn(written(6)).build());
     call.get();
   }
@@ -157,22 +146,16 @@ class KeyLockTest extends KeysFixture {
     keys.commits.take();
     caller.get().interrupt();
     call.get();
-    expect("delete");
+    expect("release");
   }
 
   @Test
-  void attemptsThatProxyHasRepeatedAcquireAndRelease() throws Exception {
+  void releaseThatProxyHasRepeatedIsNoLoss() throws Exception {
     var call = lock(600);
-    var attempt = expect("acquire");
-    var conflict =
-        ScriptedNode.status("CONDITION_FAILED", Map.of("outcome", "refused")).toBuilder();
-    conflict.addDetails(
-        Any.pack(KeyEntry.newBuilder().setBinaryValue(copyFromUtf8(value(attempt))).build()));
-    attempt.answers().onError(StatusProto.toStatusException(conflict.build()));
-    assertEquals(value(attempt), grant().value());
+    grant();
     leave.complete(true);
     keys.commits.take().reply(CommitResponse.newBuilder().setDuplicate(true).build());
-    expect("delete").refuse("CONDITION_FAILED");
+    expect("release").reply(LOST);
     call.get();
   }
 
@@ -191,27 +174,22 @@ class KeyLockTest extends KeysFixture {
     });
   }
 
-  /** Commits all writes until the function runs. A busy machine may need more than one. */
+  /** Grants all calls until the function runs. A busy machine may need more than one. */
   private KV.Lock grant() throws Exception {
     while (!entered.isDone()) {
-      var asked = keys.txns.poll(10, MILLISECONDS);
+      var asked = keys.locks.poll(10, MILLISECONDS);
       if (asked != null) {
-        asked.reply(written(9));
+        hold(asked, 9);
       }
     }
     return entered.get();
   }
 
-  private ScriptedKeys.Asked<TxnRequest, TxnResponse> expect(String kind)
+  private ScriptedKeys.Asked<LockRequest, LockResponse> expect(String kind)
       throws InterruptedException {
-    var asked = keys.txns.take();
-    String put = asked.request().getConditions(0).getIfAbsent() ? "acquire" : "renew";
-    assertEquals(kind, asked.request().getPutsCount() == 0 ? "delete" : put);
-    assertEquals(kind.equals("acquire"), asked.request().getTurn() != Turn.TURN_UNSPECIFIED);
+    var asked = keys.locks.take();
+    String step = asked.request().getTicket().equals("held") ? "renew" : "acquire";
+    assertEquals(kind, asked.request().getRelease() ? "release" : step);
     return asked;
-  }
-
-  private static String value(ScriptedKeys.Asked<TxnRequest, TxnResponse> asked) {
-    return asked.request().getPuts(0).getBinaryValue().toStringUtf8();
   }
 }

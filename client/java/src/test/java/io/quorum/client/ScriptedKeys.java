@@ -10,8 +10,6 @@ import io.grpc.Status;
 import io.grpc.protobuf.StatusProto;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
-import io.quorum.v1.AwaitTurnRequest;
-import io.quorum.v1.AwaitTurnResponse;
 import io.quorum.v1.BatchRequest;
 import io.quorum.v1.BatchResponse;
 import io.quorum.v1.CommitRequest;
@@ -26,7 +24,8 @@ import io.quorum.v1.KeyEntry;
 import io.quorum.v1.KeyServiceGrpc;
 import io.quorum.v1.ListRequest;
 import io.quorum.v1.ListResponse;
-import io.quorum.v1.TurnServiceGrpc;
+import io.quorum.v1.LockRequest;
+import io.quorum.v1.LockResponse;
 import io.quorum.v1.TxnRequest;
 import io.quorum.v1.TxnResponse;
 import io.quorum.v1.WatchRequest;
@@ -77,13 +76,22 @@ final class ScriptedKeys {
   final BlockingQueue<Asked<CommitRequest, CommitResponse>> commits = new LinkedBlockingQueue<>();
   final BlockingQueue<Asked<HistoryRequest, HistoryResponse>> histories =
       new LinkedBlockingQueue<>();
-  final BlockingQueue<Asked<AwaitTurnRequest, AwaitTurnResponse>> turns =
-      new LinkedBlockingQueue<>();
+  final BlockingQueue<Asked<LockRequest, LockResponse>> locks = new LinkedBlockingQueue<>();
 
   static TxnResponse written(long offset) {
     var entry =
         KeyEntry.newBuilder().setBinaryKey(copyFromUtf8("k")).setLeaderEpoch(3).setOffset(offset);
     return TxnResponse.newBuilder().setTopicId(7).addEntries(entry).build();
+  }
+
+  /** Answers a Lock with a hold whose value is the nonce. */
+  static void hold(Asked<LockRequest, LockResponse> asked, long offset) {
+    var answer = LockResponse.newBuilder().setTicket("held").setTopicId(7);
+    long millis = asked.request().getTtl().getSeconds() * 900;
+    var held = answer.getHeldBuilder().setLeaderEpoch(3).setOffset(offset);
+    held.setValue(asked.request().getNonce());
+    held.getValidForBuilder().setSeconds(millis / 1000).setNanos((int) (millis % 1000) * 1_000_000);
+    asked.reply(answer.build());
   }
 
   /** Makes a call in a thread of its own, because the common pool may have only one. */
@@ -127,6 +135,11 @@ final class ScriptedKeys {
       }
 
       @Override
+      public void lock(LockRequest request, StreamObserver<LockResponse> answers) {
+        locks.add(asked(node, request, answers));
+      }
+
+      @Override
       public void watch(WatchRequest request, StreamObserver<WatchResponse> answers) {
         watches.add(asked(node, request, answers));
       }
@@ -138,15 +151,6 @@ final class ScriptedKeys {
       @Override
       public void history(HistoryRequest request, StreamObserver<HistoryResponse> answers) {
         histories.add(asked(node, request, answers));
-      }
-    };
-  }
-
-  TurnServiceGrpc.TurnServiceImplBase turnService(int node) {
-    return new TurnServiceGrpc.TurnServiceImplBase() {
-      @Override
-      public void awaitTurn(AwaitTurnRequest request, StreamObserver<AwaitTurnResponse> answers) {
-        turns.add(asked(node, request, answers));
       }
     };
   }

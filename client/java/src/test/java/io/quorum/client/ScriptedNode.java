@@ -152,7 +152,6 @@ final class ScriptedNode implements AutoCloseable {
             .addService(new Lead())
             .addService(keys.keyService(id))
             .addService(keys.commitService(id))
-            .addService(keys.turnService(id))
             .addService(keys.historyService(id))
             .addTransportFilter(
                 new ServerTransportFilter() {

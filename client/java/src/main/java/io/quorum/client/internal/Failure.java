@@ -1,7 +1,6 @@
 package io.quorum.client.internal;
 
 import com.google.protobuf.Any;
-import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.rpc.ErrorInfo;
 import com.google.rpc.RetryInfo;
@@ -14,7 +13,6 @@ import io.quorum.client.MemberReplacedException;
 import io.quorum.client.QuorumException;
 import io.quorum.client.RefusedException;
 import io.quorum.client.UnknownOutcomeException;
-import io.quorum.v1.KeyEntry;
 import java.lang.System.Logger.Level;
 import java.util.EnumSet;
 import java.util.HashMap;
@@ -28,7 +26,6 @@ import java.util.Set;
  *
  * @param reason the reason of error.proto, or "" if no node has answered
  * @param retryDelayMs the wait that the node asks for
- * @param found the value that a false condition has found
  */
 record Failure(
     Status.Code code,
@@ -36,8 +33,7 @@ record Failure(
     String message,
     Map<String, String> metadata,
     long retryDelayMs,
-    Effect effect,
-    ByteString found) {
+    Effect effect) {
   /** The possible effect of the attempt on the log. */
   enum Effect {
     NOT_SENT,
@@ -74,7 +70,7 @@ record Failure(
 
   /** A failure that the client itself has found, without sending anything. */
   static Failure local(Status.Code code, String reason, String message) {
-    return new Failure(code, reason, message, Map.of(), 0, Effect.NOT_SENT, ByteString.EMPTY);
+    return new Failure(code, reason, message, Map.of(), 0, Effect.NOT_SENT);
   }
 
   static Failure notSent(String message) {
@@ -102,14 +98,21 @@ record Failure(
     return local(Status.Code.CANCELLED, "", "the " + what + " is closed");
   }
 
+  static Failure unserved(String method, String cause) {
+    String advice = "upgrade the nodes before this library, and let proxies pass the call";
+    return local(
+        Status.Code.UNIMPLEMENTED,
+        "",
+        "%s is not served (%s); %s".formatted(method, cause, advice));
+  }
+
   /** gRPC cannot make a channel. {@link Cluster} decides whether that is permanent. */
   static Failure misconfigured(Throwable cause) {
     String advice =
         cause instanceof IllegalArgumentException
             ? ""
             : "; check that grpc-netty-shaded is present, and that gRPC's jars have one version";
-    return new Failure(
-        Status.Code.UNAVAILABLE, "", cause + advice, SETUP, 0, Effect.NOT_SENT, ByteString.EMPTY);
+    return new Failure(Status.Code.UNAVAILABLE, "", cause + advice, SETUP, 0, Effect.NOT_SENT);
   }
 
   static Failure otherCluster(String message) {
@@ -157,7 +160,6 @@ record Failure(
   static Failure of(com.google.rpc.Status status) {
     ErrorInfo info = ErrorInfo.getDefaultInstance();
     long retryDelayMs = 0;
-    ByteString found = ByteString.EMPTY;
     for (Any detail : status.getDetailsList()) {
       try {
         if (detail.is(RetryInfo.class)) {
@@ -165,9 +167,6 @@ record Failure(
         } else if (detail.is(ErrorInfo.class)
             && detail.unpack(ErrorInfo.class).getDomain().equals(DOMAIN)) {
           info = detail.unpack(ErrorInfo.class);
-        } else if (detail.getTypeUrl().endsWith("/quorum.v1.KeyEntry")) {
-          // Any.is would build the schema's descriptors on the loop.
-          found = KeyRow.of(KeyEntry.parseFrom(detail.getValue())).value();
         }
       } catch (InvalidProtocolBufferException e) {
         Log.write(Level.DEBUG, "ignoring a malformed detail of an error", e);
@@ -181,12 +180,11 @@ record Failure(
         status.getMessage(),
         info.getMetadataMap(),
         retryDelayMs,
-        refused ? Effect.REFUSED : Effect.UNKNOWN,
-        found);
+        refused ? Effect.REFUSED : Effect.UNKNOWN);
   }
 
   Failure with(Effect newEffect) {
-    return new Failure(code, reason, message, metadata, retryDelayMs, newEffect, found);
+    return new Failure(code, reason, message, metadata, retryDelayMs, newEffect);
   }
 
   /** Adds the partition that has failed. */
@@ -194,7 +192,7 @@ record Failure(
     var facts = new HashMap<>(metadata);
     facts.put("topic", topic);
     facts.put("partition", Integer.toString(partition));
-    return new Failure(code, reason, message, facts, retryDelayMs, effect, found);
+    return new Failure(code, reason, message, facts, retryDelayMs, effect);
   }
 
   boolean is(String someReason) {

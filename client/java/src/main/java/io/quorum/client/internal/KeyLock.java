@@ -3,7 +3,6 @@ package io.quorum.client.internal;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static java.util.concurrent.TimeUnit.NANOSECONDS;
 
-import com.google.protobuf.ByteString;
 import io.grpc.Status;
 import io.quorum.client.ConflictException;
 import io.quorum.client.KV;
@@ -13,9 +12,9 @@ import io.quorum.client.RefusedException;
 import io.quorum.client.Token;
 import io.quorum.client.Txn;
 import io.quorum.client.UnknownOutcomeException;
-import io.quorum.v1.Turn;
+import io.quorum.v1.LockRequest;
+import io.quorum.v1.LockResponse;
 import io.quorum.v1.TxnRequest;
-import io.quorum.v1.TxnResponse;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
@@ -24,58 +23,62 @@ import java.util.concurrent.CountDownLatch;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One value of a lock's key, from its first write to its deletion; docs/keys.md, "A lock", has the
- * rules. The caller's thread acquires and releases, and the loop renews. Each question about the
- * lease reads the clock, so no slow call or late timer can prolong it.
+ * One hold of a lock. The caller's thread releases it, and the loop renews it. Each question about
+ * the lease reads the clock, so no slow call or late timer can prolong it.
  */
 final class KeyLock implements KV.Lock, Resource {
+  /** A call that gives up waits so long for its cleanup, because the program may end next. */
+  static final long CLEANUP_WAIT_MS = 500;
+
   private static final long ATTEMPT_MS_MIN = 250;
-  // A call that gives up waits so long for its cleanup, because the program may end next.
-  private static final long CLEANUP_WAIT_MS = 500;
   private static final String LOST =
       "the lock is lost or released, so nothing was written; retry only while lock.held() is true";
   private static final Set<String> GONE =
       Set.of("CONDITION_FAILED", "TOPIC_REPLACED", "UNKNOWN_TOPIC_OR_PARTITION");
+  private static final Failure KEY_IS_GONE =
+      Failure.local(
+          Status.Code.ABORTED,
+          "CONDITION_FAILED",
+          "its key has expired or was changed, or its topic is gone");
 
   private final TopicKeys keys;
   private final ClientCore client;
-  private final ByteString key;
-  private final ByteString value;
-  private final Txn put;
+  private final LockRequest step;
+  private final long began;
   private final long ttlMs;
   private final long attemptMs;
-  private final KeyWrite.Claim claim;
   private final EventLoop.Timer timer;
   private final CountDownLatch ended = new CountDownLatch(1);
-  private KeyWrite.@Nullable Plain renewal;
-  // The first successful write, and the time of sending the last one.
-  private volatile TxnResponse grant = TxnResponse.getDefaultInstance();
-  private volatile long sentAt = -Time.NEVER;
+  private @Nullable LockCall renewal;
+  // The last answer with `held`, its ticket, and the end of its lease.
+  private volatile LockResponse grant = LockResponse.getDefaultInstance();
+  private volatile String ticket;
+  private volatile long leaseEnd = -Time.NEVER;
   // Guarded by this.
   private @Nullable Failure loss;
 
-  KeyLock(TopicKeys keys, ByteString key, String value, Duration ttl, Turn turn) {
+  /** The hold begins with {@link #take}. */
+  KeyLock(TopicKeys keys, LockRequest step, long began) {
     this.keys = keys;
-    this.key = key;
-    this.value = ByteString.copyFromUtf8(value);
+    this.step = step;
+    this.began = began;
     client = keys.client();
-    put = Txn.builder().put(key, this.value, ttl).build();
-    ttlMs = ttl.toMillis();
+    ticket = step.getTicket();
+    ttlMs = Time.millis(step.getTtl());
     attemptMs = Math.clamp(ttlMs / 6, ATTEMPT_MS_MIN, Retry.ATTEMPT_MS);
-    TxnRequest.Builder first = keys.address(put).setTurn(turn);
-    first.addConditionsBuilder().setBinaryKey(key).setIfAbsent(true);
-    claim = new KeyWrite.Claim(client.cluster, first.build(), attemptMs);
     timer = client.loop.newTimer();
   }
 
-  /** Throws a conflict if the lock is taken. Returns false if the caller must try a new value. */
-  boolean acquire(long deadline) {
-    try {
-      awaitWrite(claim, deadline);
-    } catch (UnknownOutcomeException e) {
-      return confirm(deadline);
-    }
-    return Time.now() < renewalAt() || confirm(deadline);
+  /** Returns a renewal or a release. */
+  LockCall newCall(boolean release) {
+    LockRequest next = step.toBuilder().setTicket(ticket).setRelease(release).build();
+    return new LockCall(client.cluster, next, began, attemptMs, 0);
+  }
+
+  void take(LockCall call, LockResponse answer) {
+    grant = answer;
+    ticket = answer.getTicket();
+    leaseEnd = call.leaseEnd(answer);
   }
 
   <E extends Exception> void run(KV.LockFunction<E> function) throws E {
@@ -100,17 +103,17 @@ final class KeyLock implements KV.Lock, Resource {
 
   @Override
   public Token token() {
-    return KeyRow.of(grant.getEntries(0)).token();
+    return new Token(grant.getHeld().getLeaderEpoch(), grant.getHeld().getOffset());
   }
 
   @Override
   public String value() {
-    return value.toStringUtf8();
+    return grant.getHeld().getValue();
   }
 
   @Override
   public synchronized boolean held() {
-    if (Time.now() >= leaseEnd()) {
+    if (Time.now() >= leaseEnd) {
       abort(
           Failure.local(Status.Code.DEADLINE_EXCEEDED, "", "no renewal succeeded within the TTL"));
     }
@@ -147,7 +150,7 @@ final class KeyLock implements KV.Lock, Resource {
   public boolean awaitEnd(Duration timeout) throws InterruptedException {
     long until = Time.now() + NANOSECONDS.toMillis(Checks.waitNanos(timeout));
     while (held() && Time.now() < until) {
-      var _ = ended.await(Math.min(until, leaseEnd()) - Time.now(), MILLISECONDS);
+      var _ = ended.await(Math.min(until, leaseEnd) - Time.now(), MILLISECONDS);
     }
     return !held();
   }
@@ -158,31 +161,6 @@ final class KeyLock implements KV.Lock, Resource {
     end(cause);
   }
 
-  /** Renews a value whose first write has an unknown outcome, or was answered late. */
-  private boolean confirm(long deadline) {
-    try {
-      do {
-        awaitWrite(whileHeld(put), deadline);
-      } while (Time.now() >= leaseEnd());
-      return true;
-    } catch (QuorumException e) {
-      if (e.reason().equals("CONDITION_FAILED")) {
-        return false;
-      }
-      cleanUp(CLEANUP_WAIT_MS);
-      String text = "the function has not run, but the key may stay for one TTL: " + e.getMessage();
-      throw new UnknownOutcomeException(text, e.code(), e.reason(), e.metadata());
-    }
-  }
-
-  private void awaitWrite(KeyWrite.Plain write, long deadline) {
-    TxnResponse answer = write.awaitUntil(deadline);
-    sentAt = write.sentAt();
-    if (grant.getEntriesCount() == 0) {
-      grant = answer;
-    }
-  }
-
   private void scheduleRenewal() {
     if (held()) {
       timer.set(renewalAt() - Time.now(), this::renew);
@@ -191,21 +169,23 @@ final class KeyLock implements KV.Lock, Resource {
 
   private void renew() {
     if (held()) {
-      KeyWrite.Plain write = whileHeld(put);
-      renewal = write;
-      write.start(leaseEnd() - Time.now(), answer -> onRenewed(write), this::onRenewalFailed);
+      LockCall call = newCall(false);
+      renewal = call;
+      call.start(leaseEnd - Time.now(), answer -> onRenewed(call, answer), this::onRenewalFailed);
     }
   }
 
-  private synchronized void onRenewed(KeyWrite.Plain write) {
-    if (held()) {
-      sentAt = write.sentAt();
+  private synchronized void onRenewed(LockCall call, LockResponse answer) {
+    if (!answer.hasHeld()) {
+      abort(KEY_IS_GONE);
+    } else if (held()) {
+      take(call, answer);
       scheduleRenewal();
     }
   }
 
   private void onRenewalFailed(Failure failure) {
-    if (GONE.contains(failure.reason()) || Time.now() >= leaseEnd()) {
+    if (GONE.contains(failure.reason()) || Time.now() >= leaseEnd) {
       abort(failure);
     } else if (held()) {
       // The lease still holds, and even an ACL entry may return in time.
@@ -253,27 +233,28 @@ final class KeyLock implements KV.Lock, Resource {
   /** Returns a failure only if the key was gone within the lease. After any other, it expires. */
   private @Nullable Failure delete() {
     boolean interrupted = Thread.interrupted();
-    long deadline = Math.min(leaseEnd(), Time.now() + keys.timeoutMs());
-    KeyWrite.Plain plain = deletion();
+    long deadline = Math.min(leaseEnd, Time.now() + keys.timeoutMs());
+    TxnRequest deletion = fenced(Txn.builder().delete(step.getBinaryKey()).build());
     boolean inDoubt = false;
     try {
       // Only a stamp tells a key that was taken away from a Delete that a proxy has repeated.
       try {
         KeyWriter writer = client.keyWriter(keys.topic());
-        if (writer.writeStamped(plain.txn, null, deadline, ttlMs, attemptMs, false) != null) {
+        if (writer.writeStamped(deletion, null, deadline, ttlMs, attemptMs, false) != null) {
           return null;
         }
       } catch (UnknownOutcomeException e) {
         inDoubt = true;
       }
-      var _ = plain.awaitUntil(deadline);
-      return null;
+      LockCall call = newCall(true);
+      boolean wasGone = call.awaitUntil(deadline).getLost() && !inDoubt && !call.isInDoubt();
+      return wasGone && Time.now() < leaseEnd ? KEY_IS_GONE : null;
     } catch (QuorumException e) {
       if (Thread.currentThread().isInterrupted()) {
         cleanUp(CLEANUP_WAIT_MS);
       }
       boolean wasGone = !inDoubt && e instanceof RefusedException && GONE.contains(e.reason());
-      return wasGone && Time.now() < leaseEnd() ? gone(e) : null;
+      return wasGone && Time.now() < leaseEnd ? gone(e) : null;
     } finally {
       if (interrupted) {
         Thread.currentThread().interrupt();
@@ -281,31 +262,23 @@ final class KeyLock implements KV.Lock, Resource {
     }
   }
 
-  /** A write without an answer may have committed, and would keep others waiting for its TTL. */
-  private void cleanUp(long waitMs) {
+  /** A call without an answer may have acquired, and would keep others waiting for its TTL. */
+  void cleanUp(long waitMs) {
     var done = new CompletableFuture<Boolean>();
     long limitMs = Math.min(ttlMs, Math.max(keys.timeoutMs(), Retry.ATTEMPT_MS));
-    Runnable delete =
-        () ->
-            deletion()
-                .start(limitMs, answer -> done.complete(true), failure -> done.complete(false));
-    client.loop.execute(() -> claim.whenEnded(delete));
+    client.loop.execute(
+        () -> newCall(true).start(limitMs, _ -> done.complete(true), _ -> done.complete(false)));
     // This wait ignores interrupts, and the deletion goes on after it.
     done.completeOnTimeout(false, waitMs, MILLISECONDS).join();
-  }
-
-  private KeyWrite.Plain deletion() {
-    return whileHeld(Txn.builder().delete(key).build());
-  }
-
-  private KeyWrite.Plain whileHeld(Txn txn) {
-    return new KeyWrite.Plain(client.cluster, fenced(txn), attemptMs, true);
   }
 
   /** The fence comes last, so that the user's conditions keep their indexes. */
   private TxnRequest fenced(Txn txn) {
     TxnRequest.Builder request = keys.address(txn);
-    request.addConditionsBuilder().setBinaryKey(key).setIfBinaryValue(value);
+    request
+        .addConditionsBuilder()
+        .setBinaryKey(step.getBinaryKey())
+        .setIfBinaryValue(grant.getHeld().getValueBytes());
     return (grant.hasTopicId() ? request.setTopicId(grant.getTopicId()) : request).build();
   }
 
@@ -313,11 +286,8 @@ final class KeyLock implements KV.Lock, Resource {
     return Failure.local(error.code(), error.reason(), "the key no longer has this holder's value");
   }
 
-  private long renewalAt() {
-    return sentAt + ttlMs / 3;
-  }
-
-  private long leaseEnd() {
-    return sentAt + ttlMs * 9 / 10;
+  /** A lease lasts 0.9 TTL, and is renewed after a third. */
+  long renewalAt() {
+    return leaseEnd - ttlMs * 9 / 10 + ttlMs / 3;
   }
 }

@@ -1,6 +1,5 @@
 package io.quorum.client.internal;
 
-import com.google.protobuf.ByteString;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
 import io.quorum.v1.CommitRequest;
@@ -23,16 +22,6 @@ abstract class KeyWrite<Q, R> extends UnaryCall<Q, R> {
     this.txn = txn;
   }
 
-  /** Makes the call from a user's thread. It sends nothing if the outcome could only be unknown. */
-  final R awaitUntil(long deadline) {
-    if (Thread.currentThread().isInterrupted()) {
-      throw Failure.interrupted().toRefusal();
-    } else if (Time.now() >= deadline) {
-      throw Failure.timedOut().toRefusal();
-    }
-    return await(deadline - Time.now());
-  }
-
   @Override
   final boolean isChange() {
     return true;
@@ -50,23 +39,13 @@ abstract class KeyWrite<Q, R> extends UnaryCall<Q, R> {
   }
 
   /** A Txn without a stamp of the client, so each attempt is a write of its own. */
-  static class Plain extends KeyWrite<TxnRequest, TxnResponse> {
-    private final boolean idempotent;
-    private long sentAt;
-
-    Plain(Cluster cluster, TxnRequest txn, long attemptMs, boolean idempotent) {
+  static final class Plain extends KeyWrite<TxnRequest, TxnResponse> {
+    Plain(Cluster cluster, TxnRequest txn, long attemptMs) {
       super(cluster, KeyServiceGrpc.getTxnMethod(), txn, attemptMs);
-      this.idempotent = idempotent;
-    }
-
-    /** The time of the last attempt, from which its TTL counts. */
-    long sentAt() {
-      return sentAt;
     }
 
     @Override
     TxnRequest request(String clusterId, com.google.protobuf.Duration timeout) {
-      sentAt = Time.now();
       return txn.toBuilder().setClusterId(clusterId).setTimeout(timeout).build();
     }
 
@@ -77,27 +56,7 @@ abstract class KeyWrite<Q, R> extends UnaryCall<Q, R> {
 
     @Override
     boolean mayRetry(Failure failure) {
-      return idempotent || !isInDoubt();
-    }
-  }
-
-  /** The write that creates a lock's key, with a unique value. */
-  static final class Claim extends Plain {
-    Claim(Cluster cluster, TxnRequest txn, long attemptMs) {
-      super(cluster, txn, attemptMs, false);
-    }
-
-    /** A cancelled attempt could commit after the cleanup has found no key. */
-    @Override
-    boolean outlivesInterrupt() {
-      return true;
-    }
-
-    /** The condition finds this write's own value if a proxy has sent the attempt twice. */
-    @Override
-    boolean isInDoubtAfter(Failure failure) {
-      return failure.found().equals(txn.getPuts(0).getBinaryValue())
-          || super.isInDoubtAfter(failure);
+      return !isInDoubt();
     }
   }
 
@@ -141,8 +100,7 @@ abstract class KeyWrite<Q, R> extends UnaryCall<Q, R> {
             text,
             Map.of("final", "true"),
             0,
-            Failure.Effect.UNKNOWN,
-            ByteString.EMPTY);
+            Failure.Effect.UNKNOWN);
       }
       return checkEntries(answer.getTxn());
     }

@@ -89,7 +89,7 @@ final class KeyWriter {
     if (answer != null) {
       return answer;
     }
-    var plain = new KeyWrite.Plain(cluster, txn, PLAIN_ATTEMPT_MS, false);
+    var plain = new KeyWrite.Plain(cluster, txn, PLAIN_ATTEMPT_MS);
     var _ = plain.gatheredAs(gathers ? BatchMethod.TXN : null);
     // A Txn takes no hint, because a follower can repeat it if the leader dies.
     return await(plain, null, deadline);

@@ -6,15 +6,12 @@ import java.util.Map;
 import java.util.OptionalInt;
 import java.util.concurrent.Semaphore;
 
-/** The state that a client's {@link LockTurn}s for one lock share. Any thread may use it. */
+/** A client's waiters for one lock, in their order. Any thread may use it. */
 final class LockLine {
   private record Name(String topic, OptionalInt partition, ByteString key) {}
 
   /** The lines of a client. Each lives while it has calls. */
   static final class Table {
-    /** The client does without the leaders' queues until this time. */
-    volatile long queuelessUntil;
-
     private final Map<Name, LockLine> lines = new HashMap<>();
 
     synchronized LockLine enter(TopicKeys keys, ByteString key) {

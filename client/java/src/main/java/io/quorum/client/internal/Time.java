@@ -5,6 +5,9 @@ final class Time {
   /** A duration or deadline that never passes. Adding a few of them does not overflow. */
   static final long NEVER = Long.MAX_VALUE / 8;
 
+  /** The longest duration that a request names: about 30 years. */
+  static final long REQUEST_MS_MAX = 1_000_000_000_000L;
+
   private static final long ORIGIN = System.nanoTime();
 
   private Time() {}

@@ -92,7 +92,9 @@ record TopicKeys(
 
   @Override
   public Watch watch(ByteString prefix) {
-    return openWatch(WatchRequest.newBuilder().setBinaryPrefix(requireNonNull(prefix, "prefix")));
+    var request = WatchRequest.newBuilder().setBinaryPrefix(requireNonNull(prefix, "prefix"));
+    onlyPartition.ifPresent(request::setPartition);
+    return client.open(new KeyWatch(client, request.setTopic(topic)), KeyWatch::open);
   }
 
   @Override
@@ -112,11 +114,6 @@ record TopicKeys(
 
   List<Entry> write(TxnRequest request, boolean gathers) {
     return KeyRow.ofPuts(request, client.keyWriter(topic).write(request, timeoutMs, gathers));
-  }
-
-  Watch openWatch(WatchRequest.Builder request) {
-    onlyPartition.ifPresent(request::setPartition);
-    return client.open(new KeyWatch(client, request.setTopic(topic)), KeyWatch::open);
   }
 
   private <Q, R> UnaryCall<Q, R> newRead(

@@ -35,7 +35,6 @@ abstract class UnaryCall<Q, R> {
   private @Nullable Attempt attempt;
   private boolean inDoubt;
   private boolean ended;
-  private Runnable afterEnd = () -> {};
 
   /** Any thread may make the object. */
   UnaryCall(Cluster cluster, MethodDescriptor<Q, R> method) {
@@ -122,30 +121,17 @@ abstract class UnaryCall<Q, R> {
   final R await(long timeoutMs) {
     var outcome = new Outcome<R>();
     cluster.loop.execute(() -> start(timeoutMs, outcome::succeed, outcome::fail));
-    return outcome.await(() -> cluster.loop.execute(this::onInterrupt));
+    return outcome.await(() -> cluster.loop.execute(() -> fail(Failure.interrupted())));
   }
 
-  /** Whether an attempt that is on its way goes on after its caller has left. */
-  boolean outlivesInterrupt() {
-    return false;
-  }
-
-  /** Runs one task on the loop, once no attempt is on its way. */
-  final void whenEnded(Runnable task) {
-    if (ended) {
-      task.run();
-    } else {
-      afterEnd = () -> cluster.loop.execute(task);
+  /** Like {@link #await}, but sends nothing if the outcome could only be unknown. */
+  final R awaitUntil(long deadline) {
+    if (Thread.currentThread().isInterrupted()) {
+      throw Failure.interrupted().toRefusal();
+    } else if (Time.now() >= deadline) {
+      throw Failure.timedOut().toRefusal();
     }
-  }
-
-  private void onInterrupt() {
-    if (attempt != null && outlivesInterrupt()) {
-      repeats = false;
-      onFailure.accept(Failure.interrupted().with(Failure.Effect.UNKNOWN));
-    } else {
-      fail(Failure.interrupted());
-    }
+    return await(deadline - Time.now());
   }
 
   final void start(long timeoutMs, Consumer<R> onAnswer, Consumer<Failure> onFailure) {
@@ -258,6 +244,5 @@ abstract class UnaryCall<Q, R> {
     if (attempt != null) {
       attempt.cancel();
     }
-    afterEnd.run();
   }
 }
