@@ -42,7 +42,7 @@
       <version>${grpc.version}</version>
       <scope>runtime</scope>
     </dependency>
-    <!-- Reads the positions of consumers. gRPC depends on this version already. -->
+    <!-- The example Pipeline.java compiles against it. gRPC depends on this version already. -->
     <dependency>
       <groupId>com.google.code.gson</groupId>
       <artifactId>gson</artifactId>

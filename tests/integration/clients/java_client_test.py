@@ -416,11 +416,11 @@ class ConsumerTest(Case):
         handled, error = self.consume("in", "group")
         self.assertCountEqual(handled, {"0", "1", "2"} - {str(down)})
         self.assertIn(f"consume in:{down} in group group", error)
-        self.warned(f"WARNING: the member of group is blocked on in:{down}: no leader")
+        self.warned(f"WARNING: consume in in group group: .*in:{down}")
         self.warned("WARNING: the member of owned is blocked on owned:1: .* stays unowned")
         for node in self.cluster.healthy():
             self.cluster.kill(node)
-        self.warned("WARNING: the member of idle-group is blocked on idle-group:0.*UNAVAILABLE")
+        self.warned("WARNING: consume idle in group idle-group is blocked.*UNAVAILABLE")
 
     def test_backlog_of_many_partitions_fits_small_heap(self):
         from quorum.v1 import log_pb2, log_pb2_grpc

@@ -87,8 +87,8 @@ public final class ConsumeOptions {
      * never waits for more records. Batches begin with one record, and double while they take at
      * most a third of the group's {@code lead.timeout.ms}. A slower batch halves the next.
      *
-     * <p>Each partition reads up to 3 MiB ahead, and all partitions of a member about 32 MiB. Each
-     * may exceed its share by one message of about 1 MiB.
+     * <p>With {@link #storeInterval}, up to 2 MiB of each partition wait behind its running batch.
+     * A member gets no further batch while those of all its partitions have 32 MiB.
      */
     public Builder batchRecords(int records) {
       batchRecords = (int) Checks.atLeast("batchRecords", records, 1);

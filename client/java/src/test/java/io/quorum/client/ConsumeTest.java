@@ -22,7 +22,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
@@ -63,29 +62,6 @@ class ConsumeTest extends DevNodeFixture {
     client.consume(topic, group(), untilEnd(Start.earliest()), handler).await();
     String wanted = ".*\"offset\":\"" + first.offset() + "\",\"lastEpoch\":\"[1-9].*";
     assertTrue(stored.get(0).matches(wanted), stored.toString());
-  }
-
-  @Test
-  void lastBatchThatFailsAfterLapseOfLeaseIsHandledAgain() throws Exception {
-    client.createTopic(topic, 1, Map.of());
-    client.createTopic(group(), 1, Map.of("cleanup.policy", "compact", "lead.timeout.ms", "30000"));
-    append(0, 0, 1, 0);
-    var member = new CompletableFuture<Member>();
-    var seen = new CopyOnWriteArrayList<Integer>();
-    BatchHandler handler =
-        batch -> {
-          seen.addAll(numbers(batch));
-          if (seen.size() == 1) {
-            // As after a pause of the process: the lease is over, and its timer has not run yet.
-            var leaseUntil = member.get().getClass().getDeclaredField("leaseUntil");
-            leaseUntil.setAccessible(true);
-            leaseUntil.setLong(member.get(), Long.MIN_VALUE);
-            throw new IOException("too late");
-          }
-        };
-    member.complete(client.consume(topic, group(), untilEnd(Start.earliest()), handler));
-    member.get().await();
-    assertEquals(List.of(0, 0), seen);
   }
 
   @Test
@@ -175,11 +151,11 @@ class ConsumeTest extends DevNodeFixture {
     for (var pair :
         Map.of(
                 "{\"offset\":" + (last.offset() - 1) + "}",
-                "were deleted before",
+                "were removed",
                 "{\"offset\":1000}",
-                "above the end",
+                "the log ends at offset",
                 "{\"offset\":0,\"topicId\":\"1\"}",
-                "was replaced",
+                "TOPIC_REPLACED",
                 "seven",
                 "is no position")
             .entrySet()) {
@@ -216,35 +192,14 @@ class ConsumeTest extends DevNodeFixture {
     client.createTopic(
         topic + "hashed", 2, Map.of("cleanup.policy", "compact", "key.partitioner", "murmur2"));
     assertRefused(topic, group(), "--config=segment.bytes=1MiB -- " + group());
-    assertRefused(topic, topic, "the input itself");
+    assertRefused(topic, topic, "the topic itself");
     assertRefused(topic, topic + "plain", "needs cleanup.policy=compact");
     assertRefused(topic, topic + "small", "--partitions=2");
     assertRefused(topic, topic + "hashed", "key.partitioner");
-    assertRefused(topic + "small", topic + "hashed", "; set history.ms with quorumctl topic alter");
+    assertRefused(topic + "small", topic + "hashed", "; set history.ms with");
     assertThrows(IllegalArgumentException.class, () -> ConsumeOptions.builder().batchRecords(0));
     assertThrows(
         IllegalArgumentException.class, () -> ConsumeOptions.builder().start(Start.from(5)));
-  }
-
-  @Test
-  void storedBatchResetsPause() throws Exception {
-    create(1, 1);
-    append(0, 0, 4, 0);
-    var calls = new AtomicInteger();
-    BatchHandler handler =
-        batch -> {
-          if (calls.incrementAndGet() % 2 == 0) {
-            throw new IOException("flaky");
-          }
-        };
-    var options = ConsumeOptions.builder().batchRecords(1).build();
-    try (var log = new CapturedLog("flaky");
-        var member = client.consume(topic, group(), options, handler)) {
-      for (int i = 0; i < 3; i++) {
-        String line = log.take();
-        assertTrue(line.contains(" in 100 ms: "), line);
-      }
-    }
   }
 
   @Test

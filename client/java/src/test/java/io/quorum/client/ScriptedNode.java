@@ -15,10 +15,10 @@ import io.grpc.stub.StreamObserver;
 import io.quorum.v1.AdminServiceGrpc;
 import io.quorum.v1.AppendBatchRequest;
 import io.quorum.v1.AppendBatchResponse;
+import io.quorum.v1.ConsumeRequest;
+import io.quorum.v1.ConsumeResponse;
 import io.quorum.v1.DescribeClusterRequest;
 import io.quorum.v1.DescribeClusterResponse;
-import io.quorum.v1.DescribeOwnersRequest;
-import io.quorum.v1.DescribeOwnersResponse;
 import io.quorum.v1.DescribeTopicRequest;
 import io.quorum.v1.DescribeTopicResponse;
 import io.quorum.v1.GetRequest;
@@ -44,12 +44,13 @@ import java.util.Queue;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** A node on loopback whose appends, gets, tails and Lead streams the test answers by hand. */
+/** A node on loopback whose appends, gets, tails and members' streams the test answers by hand. */
 final class ScriptedNode implements AutoCloseable {
   /** One request, with the means to answer it. */
   record Exchange<Q, R>(Q request, StreamObserver<R> answers, boolean unary) {}
@@ -109,12 +110,13 @@ final class ScriptedNode implements AutoCloseable {
   final BlockingQueue<Exchange<TailManyRequest, TailManyResponse>> tails =
       new LinkedBlockingQueue<>();
   final BlockingQueue<Exchange<LeadRequest, LeadResponse>> leads = new LinkedBlockingQueue<>();
+  final BlockingQueue<Exchange<ConsumeRequest, ConsumeResponse>> consumes =
+      new LinkedBlockingQueue<>();
+  final Semaphore cancelledConsumes = new Semaphore(0);
   final Queue<ServerCallStreamObserver<?>> ignored = new ConcurrentLinkedQueue<>();
   volatile boolean knowsController;
   volatile boolean refusesIds;
   volatile boolean withholdsIds;
-  // No partition tells its end, and the member "m" gets no grant.
-  volatile boolean leaderless;
   volatile int partitions = 20;
   volatile long logEnd;
   volatile boolean answersHeartbeats = true;
@@ -247,6 +249,35 @@ final class ScriptedNode implements AutoCloseable {
     };
   }
 
+  /** A stream on which both the node and the test answer. */
+  private static final class SharedAnswers<R> implements StreamObserver<R> {
+    private final StreamObserver<R> answers;
+    private boolean ended;
+
+    SharedAnswers(StreamObserver<R> answers) {
+      this.answers = answers;
+    }
+
+    @Override
+    public synchronized void onNext(R answer) {
+      if (!ended) {
+        answers.onNext(answer);
+      }
+    }
+
+    @Override
+    public synchronized void onError(Throwable error) {
+      ended = true;
+      answers.onError(error);
+    }
+
+    @Override
+    public synchronized void onCompleted() {
+      ended = true;
+      answers.onCompleted();
+    }
+  }
+
   private final class Admin extends AdminServiceGrpc.AdminServiceImplBase {
     @Override
     public void describeCluster(
@@ -282,9 +313,6 @@ final class ScriptedNode implements AutoCloseable {
       for (int i = 0; i < leaders.size(); i++) {
         topic.addPartitionsBuilder().setPartition(i).setLeaderId(leaders.get(i));
       }
-      if (request.getName().equals("group")) {
-        topic.putConfig("cleanup.policy", "compact");
-      }
       reply(answers, DescribeTopicResponse.newBuilder().setTopic(topic).build());
     }
   }
@@ -314,10 +342,6 @@ final class ScriptedNode implements AutoCloseable {
     @Override
     public void listOffsets(
         ListOffsetsRequest request, StreamObserver<ListOffsetsResponse> answers) {
-      if (leaderless) {
-        answers.onError(Status.UNAVAILABLE.asException());
-        return;
-      }
       var answer = ListOffsetsResponse.newBuilder();
       answer.addTopicsBuilder().setTopicId(7).addPartitionsBuilder().setLatestOffset(logEnd);
       reply(answers, answer.build());
@@ -326,6 +350,19 @@ final class ScriptedNode implements AutoCloseable {
     @Override
     public StreamObserver<TailManyRequest> tailMany(StreamObserver<TailManyResponse> answers) {
       return onEach(request -> tails.add(new Exchange<>(request, answers, false)));
+    }
+
+    @Override
+    public StreamObserver<ConsumeRequest> consume(StreamObserver<ConsumeResponse> answers) {
+      ((ServerCallStreamObserver<?>) answers).setOnCancelHandler(cancelledConsumes::release);
+      var shared = new SharedAnswers<>(answers);
+      return onEach(request -> {
+        if (request.getNumber() > 0 && answersHeartbeats) {
+          // A stream without responses would count as silent.
+          shared.onNext(ConsumeResponse.getDefaultInstance());
+        }
+        consumes.add(new Exchange<>(request, shared, false));
+      });
     }
 
     @Override
@@ -344,14 +381,6 @@ final class ScriptedNode implements AutoCloseable {
   /** Grants partition 0 with the producer 9, once. */
   private final class Lead extends LeadServiceGrpc.LeadServiceImplBase {
     @Override
-    public void describeOwners(
-        DescribeOwnersRequest request, StreamObserver<DescribeOwnersResponse> answers) {
-      var answer = DescribeOwnersResponse.newBuilder();
-      answer.getOwnersBuilder().addUnowned(0).addMembersBuilder().setMember("m");
-      reply(answers, answer.build());
-    }
-
-    @Override
     public StreamObserver<LeadRequest> lead(StreamObserver<LeadResponse> answers) {
       return onEach(request -> {
         var answer = LeadResponse.newBuilder();
@@ -360,9 +389,6 @@ final class ScriptedNode implements AutoCloseable {
           joined.getTimeoutBuilder().setSeconds(600);
           joined.getHeartbeatIntervalBuilder().setSeconds(60);
           answers.onNext(answer.build());
-          if (leaderless) {
-            return;
-          }
           answer
               .getGrantBuilder()
               .addPartitionsBuilder()

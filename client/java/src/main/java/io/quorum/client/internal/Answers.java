@@ -2,6 +2,7 @@ package io.quorum.client.internal;
 
 import io.quorum.v1.AppendBatchResponse;
 import io.quorum.v1.CommitResponse;
+import io.quorum.v1.ConsumeResponse;
 import io.quorum.v1.DescribeTopicResponse;
 import io.quorum.v1.GetResponse;
 import io.quorum.v1.LeadResponse;
@@ -38,6 +39,8 @@ final class Answers {
           !lead.hasJoined()
               || (Time.millis(lead.getJoined().getTimeout()) > 0
                   && Time.millis(lead.getJoined().getHeartbeatInterval()) > 0);
+      case ConsumeResponse consumed ->
+          !consumed.hasTimeout() || Time.millis(consumed.getTimeout()) > 0;
       default -> true;
     };
   }

@@ -193,11 +193,14 @@ public final class ClientCore implements QuorumClient {
 
   @Override
   public Member consume(String topic, String group, ConsumeOptions options, BatchHandler handler) {
-    return new GroupConsumer(
-            new ConsumerGroup(this, Checks.name("topic", topic), Checks.name("group", group)),
+    var member =
+        new GroupConsumer(
+            this,
+            Checks.name("topic", topic),
+            Checks.name("group", group),
             requireNonNull(options, "options"),
-            requireNonNull(handler, "handler"))
-        .open();
+            requireNonNull(handler, "handler"));
+    return open(member, GroupConsumer::open);
   }
 
   @Override
@@ -226,9 +229,9 @@ public final class ClientCore implements QuorumClient {
       // A handover waits only for the sends of a function that still runs.
       drain(shards.unattended(), errors);
       // The members go next, because their functions may still use their shards and other objects.
-      List<GroupMember> members = resources(GroupMember.class);
+      List<LeavingMember> members = resources(LeavingMember.class);
       members.forEach(member -> loop.execute(member::leave));
-      members.forEach(GroupMember::close);
+      members.forEach(Member::close);
       drain(buffers(), errors);
       resources(OpenTable.class).forEach(OpenTable::close);
     } finally {

@@ -22,17 +22,9 @@ final class Cursor {
   interface Sink {
     void onEvent(TailEvent event);
 
-    /** The epoch belongs to the position behind the entry, and may be {@code NO_POSITION}. */
-    default void onEntry(TailEvent.Entry entry, long epoch) {
-      onEvent(entry);
-    }
-
     /** The events so far are the whole log below this position, which is not inside a batch. */
     default void onBoundary(Position position) {}
   }
-
-  /** Marks a record of a snapshot behind which no stream can begin. */
-  static final long NO_POSITION = -1;
 
   private static final long NO_BATCH = -1;
 
@@ -80,14 +72,6 @@ final class Cursor {
   static Cursor ofTail(TopicPartition place, Start from) {
     boolean namesTopic = from instanceof Values.AtPosition at && at.position().topicId() != 0;
     return new Cursor(place, from, namesTopic || from == Values.Edge.EARLIEST);
-  }
-
-  /** A consumer needs positions from any start, and knows the topic's id beforehand. */
-  static Cursor ofConsumer(TopicPartition place, Start from, long topicId) {
-    Cursor cursor =
-        from instanceof Values.AtTime ? new Cursor(place, from, true) : ofTail(place, from);
-    cursor.topicId = topicId;
-    return cursor;
   }
 
   /** Lets the streams stay with a replica that cannot vouch for being current. */
@@ -141,7 +125,7 @@ final class Cursor {
     }
     if (message.hasRecords() && snapshot != null) {
       for (RecordBatch batch : message.getRecords().getBatchesList()) {
-        batch.getRecordsList().forEach(record -> sink.onEntry(entry(batch, record), NO_POSITION));
+        batch.getRecordsList().forEach(record -> sink.onEvent(entry(place, batch, record)));
       }
     } else if (message.hasRecords()) {
       TailResponse.Records records = message.getRecords();
@@ -219,9 +203,9 @@ final class Cursor {
     long first = position == null ? 0 : position.offset();
     long next = first;
     for (Record record : batch.getRecordsList()) {
-      TailEvent.Entry entry = entry(batch, record);
+      TailEvent.Entry entry = entry(place, batch, record);
       if (entry.offset() >= next) {
-        sink.onEntry(entry, batch.getLeaderEpoch());
+        sink.onEvent(entry);
         next = entry.offset() + 1;
       }
     }
@@ -281,7 +265,7 @@ final class Cursor {
     return new Position(offset, epoch, topicId);
   }
 
-  private TailEvent.Entry entry(RecordBatch batch, Record record) {
+  static TailEvent.Entry entry(TopicPartition place, RecordBatch batch, Record record) {
     List<Header> headers = List.of();
     if (record.getHeadersCount() > 0) {
       headers =

@@ -5,224 +5,260 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import io.grpc.Status;
 import io.quorum.client.BatchHandler;
 import io.quorum.client.ConsumeOptions;
-import io.quorum.client.LeadOptions;
-import io.quorum.client.Member;
-import io.quorum.client.Owners;
-import io.quorum.client.Position;
 import io.quorum.client.QuorumException;
-import io.quorum.client.Shard;
 import io.quorum.client.ShardFailedException;
-import io.quorum.client.Start;
-import io.quorum.client.Token;
+import io.quorum.v1.ConsumeRequest;
+import io.quorum.v1.ConsumeResponse;
 import java.lang.System.Logger.Level;
-import java.time.Duration;
-import java.util.List;
-import java.util.Map;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Semaphore;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.Objects;
+import java.util.OptionalLong;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeoutException;
+import org.jspecify.annotations.Nullable;
 
 /**
- * One call of {@code consume}: a member of Lead on the group's topic, whose shards each run a
- * {@link PartitionConsumer}. Failover, fencing and the pause after a failure are those of {@link
- * GroupMember}. No method runs on the loop.
+ * One call of {@code consume}: its end, and the problems that the node reports; see
+ * LogService.Consume. Any thread may call {@code open}, {@code await} and {@code close}.
  */
-final class GroupConsumer {
-  private static final long CHECK_INTERVAL_MS = 3000;
-  private static final long END_CHECK_INTERVAL_MS = 500;
-  // The other partitions wait so long for the end of one, because it may have no leader.
-  private static final long ENDS_MS = 2000;
-  private static final Duration GROWTH_PAUSE = Duration.ofSeconds(1);
-  // The codes with which the ends are unknown because of one partition, such as a leaderless one.
-  private static final Set<Status.Code> UNANSWERED =
-      Set.of(Status.Code.UNAVAILABLE, Status.Code.DEADLINE_EXCEEDED);
+final class GroupConsumer implements LeavingMember, ConsumeSession.Listener, Grants.Listener {
+  private static final int WINDOW_BYTES = 32 << 20;
 
   private final ClientCore client;
-  private final ConsumerGroup group;
+  private final EventLoop loop;
+  private final String topic;
+  private final String group;
+  private final String name;
   private final ConsumeOptions options;
-  private final BatchHandler handler;
-  private final InputFeed.Shared feeds;
-  private final GroupMember member;
-  private final int partitionsAtStart;
-  // Only with untilEnd: the end of each partition, and the grants that have reached theirs.
-  private final List<Position> ends;
-  private final long endsDeadline;
-  private final Map<Integer, Token> finished = new ConcurrentHashMap<>();
-  private final Semaphore news = new Semaphore(0);
-  private volatile int partitions;
-  private volatile boolean compacted;
-  // Only the supervisor uses this.
-  private boolean lastCheckFailed;
+  private final ConsumeSession session;
+  private final Grants grants;
+  // Limits the first lease, then the handover, and then the wait for the handlers.
+  private final EventLoop.Timer deadline;
+  private final Outcome<Boolean> firstLease = new Outcome<>();
+  private final CountDownLatch closed = new CountDownLatch(1);
+  // Follows `closed`, once no handler runs.
+  private final CountDownLatch done = new CountDownLatch(1);
+  private boolean stopped;
+  private volatile @Nullable QuorumException error;
 
-  /** Throws if the topics do not fit. */
-  GroupConsumer(ConsumerGroup group, ConsumeOptions options, BatchHandler handler) {
+  GroupConsumer(
+      ClientCore client, String topic, String group, ConsumeOptions options, BatchHandler handler) {
+    this.client = client;
+    this.topic = topic;
     this.group = group;
     this.options = options;
-    this.handler = handler;
-    client = group.client();
-    ConsumerGroup.Shape shape = group.check();
-    compacted = shape.compacted();
-    partitionsAtStart = shape.partitions();
-    partitions = partitionsAtStart;
-    endsDeadline = Time.now() + client.timeoutMs;
-    ends = options.untilEnd() ? readEnds() : List.of();
-    feeds =
-        new InputFeed.Shared(
-            client, new TailMultiplexer(client.cluster, true), new AtomicInteger());
-    // Under one name, two inputs would split the group's partitions, and miss half of their own.
-    var lead =
-        LeadOptions.builder()
-            .group(group.input())
-            .restartOnError(!options.untilEnd())
-            .onError(options.onError());
-    options.member().ifPresent(lead::member);
-    member = new GroupMember(client, group.name(), lead.build(), this::run);
+    loop = client.loop;
+    name = "consume %s in group %s".formatted(topic, group);
+    long intervalMs = Math.min(MILLISECONDS.convert(options.storeInterval()), Time.REQUEST_MS_MAX);
+    var first =
+        ConsumeRequest.newBuilder()
+            .setTopic(topic)
+            .setGroup(group)
+            .setMember(options.member().orElseGet(LeadSession::newMemberId))
+            .setMaxRecords(options.batchRecords())
+            .setWindow(Integer.MAX_VALUE)
+            .setWindowBytes(WINDOW_BYTES)
+            .setUntilEnd(options.untilEnd());
+    if (intervalMs > 0) {
+      first.setStoreInterval(Time.duration(intervalMs));
+    }
+    if (options.start() instanceof Values.AtTime time) {
+      first.setTimestampMs(time.epochMillis());
+    } else if (options.start() == Values.Edge.LATEST) {
+      first.setLatest(true);
+    }
+    session = new ConsumeSession(client.cluster, name, first, this);
+    grants = new Grants(loop, topic, handler, this);
+    deadline = loop.newTimer();
   }
 
-  /** Waits for the first join. */
-  Member open() {
-    var _ = client.open(member, GroupMember::open);
-    EventLoop.daemon("quorum-consume-" + group.input(), this::supervise).start();
-    return member;
-  }
-
-  /** Returns no ends if a partition does not answer. Each grant then asks for its own. */
-  private List<Position> readEnds() {
-    try {
-      return askForEnds(ENDS_MS);
-    } catch (QuorumException e) {
-      if (!UNANSWERED.contains(e.code())) {
-        throw e;
+  /** Waits for the first lease, which proves the join. Later ones have no time limit. */
+  void open() {
+    loop.execute(() -> {
+      if (!stopped) {
+        deadline.set(client.timeoutMs, () -> abort(session.timeout()));
+        session.start();
       }
-      return List.of();
+    });
+    var _ = firstLease.await(loop);
+  }
+
+  @Override
+  public void await() throws InterruptedException {
+    done.await();
+    QuorumException cause = error;
+    if (cause != null) {
+      throw cause;
     }
   }
 
-  private List<Position> askForEnds(long waitMs) {
-    var call = Requests.ends(client.cluster, group.input(), List.of());
-    return Requests.endsIn(call.await(Math.min(client.timeoutMs, waitMs)));
-  }
-
-  /** Notices an input that has grown, and with untilEnd the end. */
-  private void supervise() {
-    long intervalMs = options.untilEnd() ? END_CHECK_INTERVAL_MS : CHECK_INTERVAL_MS;
+  @Override
+  public void close() {
+    loop.execute(this::leave);
     try {
-      while (true) {
-        if (news.tryAcquire(intervalMs, MILLISECONDS)) {
-          news.drainPermits();
-        }
-        if (member.hasLeft()) {
-          return;
-        }
-        review();
+      if (!grants.includeCaller() && !loop.inCallback()) {
+        closed.await();
       }
     } catch (InterruptedException e) {
-      // Only a container that ends all threads interrupts this one.
+      loop.execute(this::stop);
       Thread.currentThread().interrupt();
     }
   }
 
-  private void review() {
-    try {
-      ConsumerGroup.Shape shape = group.check();
-      partitions = Math.max(partitions, shape.partitions());
-      compacted = shape.compacted();
-      lastCheckFailed = false;
+  @Override
+  public void leave() {
+    if (!grants.isLeaving()) {
+      grants.leave();
+      session.sendSoon();
+      // A handler gets the group's timeout, even if that of the client is shorter.
+      deadline.set(timeoutMs() + client.timeoutMs, this::stop);
+      stopIfDone();
+    }
+  }
+
+  @Override
+  public void abort(Failure cause) {
+    if (!firstLease.isDecided()) {
+      firstLease.fail(cause.with(Failure.Effect.REFUSED));
+    } else if (!stopped && !(grants.isLeaving() && client.cluster.isClosed())) {
+      // The program may never call await.
+      Log.write(Level.ERROR, name + " ends: " + cause);
+      error = Objects.requireNonNullElse(error, cause.toRefusal());
+    }
+    stop();
+  }
+
+  private void stopIfDone() {
+    boolean isIdle = grants.isEmpty() && !session.isConnected();
+    if (grants.isLeaving() && (isIdle || !grants.leaseHolds())) {
+      stop();
+    }
+  }
+
+  /** The stream goes on, so that no successor starts while a handler still runs. */
+  private void stop() {
+    if (!stopped) {
+      stopped = true;
+      // A handler may never return, such as one that waits in System.exit for a shutdown hook.
+      deadline.set(timeoutMs(), this::disconnect);
+      firstLease.fail(Failure.closed("client"));
+      grants.leave();
+      grants.cancelAll();
+    }
+    if (!grants.hasHandlers()) {
+      disconnect();
+      done.countDown();
+    }
+  }
+
+  private void disconnect() {
+    deadline.cancel();
+    session.stop();
+    grants.close();
+    client.forget(this);
+    closed.countDown();
+  }
+
+  // The session's events.
+
+  @Override
+  public void fill(ConsumeRequest.Builder request, boolean isFirst) {
+    grants.fill(request, isFirst);
+  }
+
+  @Override
+  public void onResponse(ConsumeResponse response, OptionalLong leaseEnd) {
+    if (leaseEnd.isPresent() && !firstLease.isDecided()) {
+      firstLease.succeed(true);
+      deadline.cancel();
+    }
+    response.getWarningsList().forEach(text -> Log.write(Level.WARNING, name + ": " + text));
+    for (ConsumeResponse.Problem problem : response.getProblemsList()) {
+      ShardFailedException failed = errorOf(problem);
+      Log.write(Level.ERROR, "" + failed.getMessage(), failed.getCause());
       if (options.untilEnd()) {
-        leaveIfAtEnd(client.owners(group.name(), group.input()), shape);
-      }
-    } catch (QuorumException e) {
-      boolean lasting =
-          e.reason().equals("INVALID_REQUEST")
-              || PartitionConsumer.FAILURES_OF_TOPIC.contains(e.reason());
-      // One look is not enough, because its node may lag.
-      if (lasting && lastCheckFailed) {
-        client.loop.execute(() -> member.fail(e));
+        error = Objects.requireNonNullElse(error, failed);
       } else {
-        Log.write(Level.DEBUG, "cannot check the topics of the group " + group.name(), e);
+        notifyUser(failed);
       }
-      lastCheckFailed = lasting;
+    }
+    grants.accept(response, leaseEnd);
+  }
+
+  @Override
+  public void onDisconnected() {
+    stopIfDone();
+  }
+
+  @Override
+  public void onSessionEnd(@Nullable Failure failure) {
+    if (failure != null) {
+      abort(failure);
+    } else {
+      firstLease.succeed(true);
+      stop();
     }
   }
 
-  private void leaveIfAtEnd(Owners owners, ConsumerGroup.Shape shape) {
-    if (!isAtEnd(owners, shape)) {
-      return;
-    } else if (owners.unowned().isEmpty()) {
-      client.loop.execute(member::leave);
-    } else if (ends.isEmpty() && Time.now() >= endsDeadline) {
-      // The outage that hides an end often leaves partitions of the group unowned too.
-      try {
-        var _ = askForEnds(Retry.ATTEMPT_MS);
-      } catch (QuorumException e) {
-        client.loop.execute(() -> member.failLater(e));
-        client.loop.execute(member::leave);
-      }
+  // The events of the grants.
+
+  @Override
+  public long timeoutMs() {
+    return session.timeoutMs();
+  }
+
+  @Override
+  public String nameOf(int partition) {
+    return "consume %s:%d in group %s".formatted(topic, partition, group);
+  }
+
+  @Override
+  public void onAnswer() {
+    session.sendSoon();
+  }
+
+  @Override
+  public void onLeaseOver() {
+    // The caller is in the middle of a response or of a handler's end.
+    loop.execute(this::stopIfDone);
+  }
+
+  @Override
+  public void onReturned() {
+    if (stopped) {
+      stop();
     }
   }
 
-  /** Grants come one by one, so only the coordinator knows whether more will follow. */
-  private boolean isAtEnd(Owners owners, ConsumerGroup.Shape shape) {
-    boolean done = false;
-    for (Owners.Owner owner : owners.members()) {
-      if (owner.member().equals(member.id())) {
-        done =
-            (shape.keepsStandbys() || owner.standby().isEmpty())
-                && finished.entrySet().containsAll(owner.tokens().entrySet());
-      } else if ((owner.disconnected() || owner.leaving()) && !owner.tokens().isEmpty()) {
-        // Otherwise a run that follows a killed one would end without having read anything.
-        return false;
-      }
-    }
-    return done;
+  @Override
+  public void onHang(int partition, TimeoutException hang) {
+    String text = nameOf(partition) + ": " + hang.getMessage();
+    Log.write(Level.ERROR, text);
+    notifyUser(new ShardFailedException(text, hang, partition));
   }
 
-  private void run(Shard granted) throws InterruptedException, PartitionFailure {
-    var shard = (OwnedShard) granted;
-    int partition = shard.partition();
-    if (options.untilEnd() && partition >= partitionsAtStart) {
-      finish(shard);
-      return;
-    }
-    while (partition >= partitions) {
-      if (shard.awaitEnd(GROWTH_PAUSE)) {
-        return;
-      }
-    }
-    // All records of a partition that came later are newer than the call.
-    boolean added = partition >= partitionsAtStart;
-    Start start =
-        added && options.start().equals(Start.latest()) ? Start.earliest() : options.start();
-    var context = new PartitionConsumer.Context(group, options, handler, member, feeds, compacted);
-    var consumer = new PartitionConsumer(context, shard);
-    if (!options.untilEnd()) {
-      var _ = consumer.run(start, InputFeed.NO_END);
-      return;
-    }
-    try {
-      long end = partition < ends.size() ? ends.get(partition).offset() : InputFeed.PRESENT_END;
-      if (consumer.run(start, end)) {
-        finish(shard);
-      }
-    } catch (PartitionFailure e) {
-      finishAfter(e.failed, shard);
-    } catch (QuorumException e) {
-      if (!shard.held()) {
-        throw e;
-      }
-      finishAfter(new ShardFailedException(group.name(), partition, e), shard);
-    }
+  private ShardFailedException errorOf(ConsumeResponse.Problem problem) {
+    int partition = problem.getPartition();
+    Failure status = Failure.of(problem.getStatus());
+    String text = nameOf(partition) + ": " + status.message();
+    Throwable thrown = grants.failureOf(partition);
+    boolean ofHandler = status.code() == Status.Code.ABORTED && status.reason().isEmpty();
+    return new ShardFailedException(
+        text, ofHandler && thrown != null ? thrown : status.toRefusal(), partition);
   }
 
-  /** Keeps the failed partition, so that the others reach their ends. */
-  private void finishAfter(ShardFailedException failure, Shard shard) {
-    client.loop.execute(() -> member.failLater(failure));
-    finish(shard);
-  }
-
-  private void finish(Shard shard) {
-    finished.put(shard.partition(), shard.token());
-    news.release();
+  private void notifyUser(ShardFailedException failed) {
+    loop.callbacks()
+        .execute(() -> {
+          try {
+            options.onError().accept(failed);
+          } catch (RuntimeException | Error e) {
+            var bug = new ShardFailedException(group, failed.partition(), e);
+            Log.write(Level.ERROR, name + " ends", bug);
+            loop.execute(() -> {
+              error = Objects.requireNonNullElse(error, bug);
+              leave();
+            });
+          }
+        });
   }
 }

@@ -30,7 +30,7 @@ import org.jspecify.annotations.Nullable;
  * new coordinator would wait a whole timeout for the partition's owner. Heartbeats go on until the
  * last function has returned, so that no successor starts earlier.
  */
-final class GroupMember implements Member, Resource, LeadSession.Listener, OwnedShard.Listener {
+final class GroupMember implements LeavingMember, LeadSession.Listener, OwnedShard.Listener {
   private final ClientCore client;
   private final EventLoop loop;
   private final String topic;
@@ -61,14 +61,13 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
   // With leaveOnHang, the member stays out of the group until these functions have returned.
   private final Set<OwnedShard> hung = new HashSet<>();
   private boolean outside;
-  private volatile boolean leaving;
+  private boolean leaving;
   private boolean handoverIsTimed;
   private boolean stopped;
   private long topicId;
-  private volatile long groupTimeoutMs;
+  private long groupTimeoutMs;
   private volatile long leaseUntil;
   private volatile @Nullable QuorumException error;
-  private volatile @Nullable QuorumException deferredError;
 
   GroupMember(ClientCore client, String topic, LeadOptions options, ShardFunction function) {
     this.client = client;
@@ -100,7 +99,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
   @Override
   public void await() throws InterruptedException {
     done.await();
-    QuorumException cause = error != null ? error : deferredError;
+    QuorumException cause = error;
     if (cause != null) {
       throw cause;
     }
@@ -119,46 +118,8 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
     }
   }
 
-  /** Any thread may ask. */
-  String id() {
-    return identity.getMember();
-  }
-
-  /** Any thread may ask. */
-  boolean hasLeft() {
-    return closed.getCount() == 0;
-  }
-
-  /** Any thread may ask. */
-  boolean isClosing() {
-    return leaving;
-  }
-
-  /** Any thread may ask. */
-  long groupTimeoutMs() {
-    return groupTimeoutMs;
-  }
-
-  void resetBackoff(int partition) {
-    backoff.reset(partition);
-  }
-
-  /** Lets the member go on. At its end, {@link #await} throws the first of these errors. */
-  void failLater(QuorumException cause) {
-    Log.write(Level.ERROR, "" + cause.getMessage(), cause.getCause());
-    deferredError = Objects.requireNonNullElse(deferredError, cause);
-  }
-
-  /** Begins the handover, after which {@link #await} throws the error. */
-  void fail(QuorumException cause) {
-    if (!stopped && error == null) {
-      noteError(cause);
-      leave();
-    }
-  }
-
-  /** Begins the handover. */
-  void leave() {
+  @Override
+  public void leave() {
     if (!leaving) {
       leaving = true;
       sendLeave();
@@ -477,10 +438,7 @@ final class GroupMember implements Member, Resource, LeadSession.Listener, Owned
   }
 
   private void onShardFailed(int partition, Throwable cause) {
-    ShardFailedException failed =
-        cause instanceof PartitionFailure own
-            ? own.failed
-            : new ShardFailedException(topic, partition, cause);
+    var failed = new ShardFailedException(topic, partition, cause);
     if (options.restartOnError()) {
       restart(failed);
     } else {

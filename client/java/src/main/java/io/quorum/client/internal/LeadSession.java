@@ -66,17 +66,19 @@ final class LeadSession implements Call.Listener<LeadResponse> {
 
   /** Returns the fields of a join that stay the same for one member. */
   static LeadRequest.Join newIdentity(String topic, LeadOptions options) {
-    long instance = new SecureRandom().nextLong() | 1;
-    String host = Objects.toString(System.getenv("HOSTNAME"), "java");
-    String unique =
-        "%.60s-%d-%012x".formatted(host, ProcessHandle.current().pid(), instance >>> 16);
     return LeadRequest.Join.newBuilder()
         .setTopic(topic)
         .setName(options.group())
-        .setMember(options.member().orElse(unique))
-        .setInstance(instance)
+        .setMember(options.member().orElseGet(LeadSession::newMemberId))
+        .setInstance(new SecureRandom().nextLong() | 1)
         .setAddress(options.address())
         .build();
+  }
+
+  static String newMemberId() {
+    String host = Objects.toString(System.getenv("HOSTNAME"), "java");
+    long random = new SecureRandom().nextLong() >>> 16;
+    return "%.60s-%d-%012x".formatted(host, ProcessHandle.current().pid(), random);
   }
 
   void start() {

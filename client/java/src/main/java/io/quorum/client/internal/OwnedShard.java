@@ -46,9 +46,6 @@ final class OwnedShard implements Shard, Sequencer.Owner {
 
   boolean started;
 
-  /** The input that a consumer reads under this grant. */
-  @Nullable InputFeed input;
-
   private final Cluster cluster;
   private final TopicPartition place;
   private final BooleanSupplier leaseHolds;
@@ -61,10 +58,8 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   // The committed appends that the table does not show yet, in order.
   private final Deque<Append> unshown = new ArrayDeque<>();
   private final EventLoop.Timer tableWatchdog;
-  private final CountDownLatch loss = new CountDownLatch(1);
   private volatile boolean lost;
   private volatile boolean returned;
-  private Runnable afterEnd = () -> {};
 
   OwnedShard(
       ClientCore client,
@@ -126,7 +121,6 @@ final class OwnedShard implements Shard, Sequencer.Owner {
       if (table != null) {
         table.feed.rows.wake();
       }
-      afterEnd.run();
       listener.onEnded(this);
     }
   }
@@ -138,7 +132,6 @@ final class OwnedShard implements Shard, Sequencer.Owner {
       return;
     }
     lost = true;
-    loss.countDown();
     revoke();
     tableWatchdog.cancel();
     buffer.close(fenced());
@@ -164,15 +157,6 @@ final class OwnedShard implements Shard, Sequencer.Owner {
     return lost && ended();
   }
 
-  /** Runs one task once the shard is revoked or lost. */
-  void whenEnded(Runnable task) {
-    if (ended()) {
-      task.run();
-    } else {
-      afterEnd = task;
-    }
-  }
-
   /** Adds the partitions that hold this shard up, each with its cause. */
   void addObstacles(Map<String, String> found) {
     Failure own = sequencer.obstacle();
@@ -184,9 +168,6 @@ final class OwnedShard implements Shard, Sequencer.Owner {
     }
     if (own != null) {
       found.put(place.toString(), own.toString());
-    }
-    if (input != null) {
-      input.addObstacle(found);
     }
   }
 
@@ -204,16 +185,6 @@ final class OwnedShard implements Shard, Sequencer.Owner {
   void limitAppends(long timeoutMs) {
     sequencer.limit(buffer.open(), timeoutMs);
     txns.calls.limit(timeoutMs);
-  }
-
-  /** Like {@link #held}, but also true after a revoke. Any thread may ask. */
-  boolean acceptsAppends() {
-    return leaseHolds.getAsBoolean() && !lost;
-  }
-
-  /** Any thread but the loop may wait. */
-  boolean awaitLoss(Duration timeout) throws InterruptedException {
-    return loss.await(Checks.waitNanos(timeout), TimeUnit.NANOSECONDS);
   }
 
   @Override

@@ -16,8 +16,6 @@ import io.quorum.v1.LeadServiceGrpc;
 import io.quorum.v1.ListOffsetsRequest;
 import io.quorum.v1.ListOffsetsResponse;
 import io.quorum.v1.LogServiceGrpc;
-import java.util.Comparator;
-import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
@@ -89,31 +87,17 @@ final class Requests {
    */
   static Position readBarrier(
       Cluster cluster, String topic, int partition, AtomicInteger leaderId, long timeoutMs) {
-    var call = ends(cluster, topic, List.of(partition), leaderId);
-    ListOffsetsResponse answer = call.await(timeoutMs);
-    leaderId.set(answer.getTopics(0).getPartitions(0).getLeaderId());
-    return endsIn(answer).get(0);
+    ListOffsetsResponse.Topic answer =
+        end(cluster, topic, partition, leaderId).await(timeoutMs).getTopics(0);
+    ListOffsetsResponse.Partition end = answer.getPartitions(0);
+    leaderId.set(end.getLeaderId());
+    return new Position(end.getLatestOffset(), end.getLeaderEpoch(), answer.getTopicId());
   }
 
-  /** Asks for the read barriers of some partitions, or with none for those of all. */
-  static UnaryCall<?, ListOffsetsResponse> ends(
-      Cluster cluster, String topic, List<Integer> partitions) {
-    return ends(cluster, topic, partitions, new AtomicInteger());
-  }
-
-  /** Returns the read barriers by rising partition. */
-  static List<Position> endsIn(ListOffsetsResponse answer) {
-    ListOffsetsResponse.Topic topic = answer.getTopics(0);
-    return topic.getPartitionsList().stream()
-        .sorted(Comparator.comparingInt(ListOffsetsResponse.Partition::getPartition))
-        .map(end -> new Position(end.getLatestOffset(), end.getLeaderEpoch(), topic.getTopicId()))
-        .toList();
-  }
-
-  private static UnaryCall<?, ListOffsetsResponse> ends(
-      Cluster cluster, String topic, List<Integer> partitions, AtomicInteger leaderId) {
+  private static UnaryCall<?, ListOffsetsResponse> end(
+      Cluster cluster, String topic, int partition, AtomicInteger leaderId) {
     var asked =
-        ListOffsetsRequest.Topic.newBuilder().setTopic(topic).addAllPartitions(partitions).build();
+        ListOffsetsRequest.Topic.newBuilder().setTopic(topic).addPartitions(partition).build();
     return new UnaryCall<>(cluster, LogServiceGrpc.getListOffsetsMethod()) {
       @Override
       ListOffsetsRequest request(String clusterId, com.google.protobuf.Duration timeout) {

@@ -24,10 +24,6 @@ final class RestartBackoff {
     return lengthMs;
   }
 
-  void reset(int partition) {
-    pauses.remove(partition);
-  }
-
   long leftMs(int partition) {
     Pause last = pauses.get(partition);
     return last == null ? 0 : Math.max(0, last.from + last.lengthMs - Time.now());

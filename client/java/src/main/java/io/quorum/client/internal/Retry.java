@@ -26,6 +26,7 @@ final class Retry {
   private final long firstAttemptMs;
   private long attemptMs;
   private long backoffMs = BACKOFF_MS_FIRST;
+  private long backoffMsMax = BACKOFF_MS_MAX;
   private long failures;
   private boolean hurried;
   private boolean triedNewToken;
@@ -51,6 +52,10 @@ final class Retry {
   /** Notes that the stream or member has worked, so that it outlasts an unknown signing key. */
   void markEstablished() {
     established = true;
+  }
+
+  void limitBackoff(long millis) {
+    backoffMsMax = Math.clamp(millis, BACKOFF_MS_FIRST, BACKOFF_MS_MAX);
   }
 
   /** Forgets all failures, after a success. */
@@ -94,7 +99,7 @@ final class Retry {
       last = failure;
     }
     long pauseMs = ThreadLocalRandom.current().nextLong(backoffMs / 2, backoffMs + 1);
-    backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX);
+    backoffMs = Math.min(2 * backoffMs, backoffMsMax);
     if (hurried) {
       pauseMs = Math.min(pauseMs, FORWARDED_BACKOFF_MS);
     } else if (failure.code() == Status.Code.DEADLINE_EXCEEDED) {

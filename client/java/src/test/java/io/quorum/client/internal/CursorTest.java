@@ -67,9 +67,6 @@ class CursorTest {
             .map(start -> Cursor.ofTail(place, start).request().getRestoredOffsets())
             .toList());
     assertFalse(new Cursor(place, named).request().getRestoredOffsets());
-    assertFalse(Cursor.ofConsumer(place, Start.from(5), 7).request().getRestoredOffsets());
-    assertTrue(
-        Cursor.ofConsumer(place, Start.from(Instant.EPOCH), 7).request().getRestoredOffsets());
   }
 
   @Test
