@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: quorum-ca
+  name: quorum-rotate
   labels:
     app.kubernetes.io/name: quorum-tools
     app.kubernetes.io/instance: "quorum"
@@ -12,7 +12,7 @@ automountServiceAccountToken: false
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: quorum-ca
+  name: quorum-rotate
   labels:
     app.kubernetes.io/name: quorum-tools
     app.kubernetes.io/instance: "quorum"
@@ -24,14 +24,14 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: quorum-ca
+  name: quorum-rotate
   labels:
     app.kubernetes.io/name: quorum-tools
     app.kubernetes.io/instance: "quorum"
     app.kubernetes.io/part-of: quorum
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: quorum-ca}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: quorum-rotate}
 subjects:
-  - {kind: ServiceAccount, name: quorum-ca}
+  - {kind: ServiceAccount, name: quorum-rotate}
 ---
 # A template for `kubectl create job`, whose Job replaces the generated certificate and its CA. It
 # never runs by itself, because clients outside Kubernetes need the new CA from a person.
@@ -77,7 +77,7 @@ spec:
                   preference:
                     matchExpressions: [{key: kubernetes.io/arch, operator: In, values: [amd64]}]
           restartPolicy: Never
-          serviceAccountName: quorum-ca
+          serviceAccountName: quorum-rotate
           containers:
             - name: quorumctl
               command: ["quorumctl","certs","rotate","quorum-tls","--config-map=quorum-ca","--cluster-id=quorum","--host=quorum,quorum.$(NAMESPACE),quorum.$(NAMESPACE).svc,quorum.$(NAMESPACE).svc.cluster.local,quorum-any,quorum-any.$(NAMESPACE),quorum-any.$(NAMESPACE).svc,quorum-any.$(NAMESPACE).svc.cluster.local,localhost,127.0.0.1","--kube-api=https://kubernetes.default.svc:443","--pause=10m"]

@@ -46,6 +46,8 @@ metadata:
     app.kubernetes.io/instance: "quorum"
     app.kubernetes.io/part-of: quorum
 spec:
+  # About a day of retries, because no upgrade with the same values runs a failed Job again.
+  backoffLimit: 240
   template:
     metadata:
       labels:

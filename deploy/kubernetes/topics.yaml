@@ -60,6 +60,8 @@ metadata:
     app.kubernetes.io/part-of: quorum
     quorum.io/values: "e89fa03e"
 spec:
+  # About a day of retries, because no upgrade with the same values runs a failed Job again.
+  backoffLimit: 240
   template:
     metadata:
       labels:

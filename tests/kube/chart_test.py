@@ -140,6 +140,20 @@ class ChartTest(unittest.TestCase):
         self.assertEqual(texts(DEPLOY / "kubernetes"), fresh, "run deploy/render.sh")
         self.assertEqual(by_name("---\n".join(fresh.values())), render({}, "--no-hooks"))
 
+    def test_plain_manifests_have_the_certificates_and_name_what_they_omit(self) -> None:
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        words = [DEPLOY / "render.sh", folder, "--namespace=default", "--set=tls.certManager=true"]
+        for more, omitted in (
+            ([], []),
+            (["--set=backup.enabled=true,clientNamespaces={shop},monitoring.dashboard=true"],
+             ["backup.yaml", "clients.yaml", "monitoring.yaml"]),
+        ):
+            done = subprocess.run(words + more, check=True, text=True, capture_output=True)
+            self.assertEqual(re.findall(r"omit (\S+),", done.stderr), omitted)
+            if not omitted:
+                self.assertEqual(by_name("---\n".join(map(Path.read_text, folder.iterdir()))),
+                                 render({"tls": {"certManager": True}}, "--no-hooks"))
+
     def test_each_object_names_the_namespace_that_helm_got(self) -> None:
         values = EVERYTHING | {"tls": {"certManager": True}, "clientNamespaces": [],
                                "monitoring": {"podMonitor": True, "rules": True, "dashboard": True}}

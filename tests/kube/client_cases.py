@@ -34,6 +34,13 @@ class GrantsTest(unittest.TestCase):
         text = render({"grants": None})["ConfigMap", "quorum-topics"]["data"]["grants.json"]
         self.assertEqual(json.loads(text), {"grants": []})
 
+    def test_the_jobs_outlast_a_long_outage(self) -> None:
+        objects = render({"grants": [GRANT]}, "--no-hooks")
+        limits = {name.split("-")[1]: found["spec"].get("backoffLimit")
+                  for (kind, name), found in objects.items() if kind == "Job"}
+        # Kubernetes waits up to six minutes between tries, so these last about a day.
+        self.assertEqual(limits, {"issuer": 240, "topics": 240})
+
     def test_the_job_deletes_only_its_predecessors(self) -> None:
         objects = render({"grants": [GRANT], "backup": {"enabled": True}})
         (own,) = (found["metadata"]["labels"]["quorum.io/values"] for found in objects.values()
@@ -94,7 +101,10 @@ class NamespacesTest(unittest.TestCase):
         (rule,) = objects["123", "Role"]["rules"]
         self.assertEqual(rule["resources"] + rule["resourceNames"], ["configmaps", "quorum-ca"])
         self.assertEqual(objects["123", "RoleBinding"]["subjects"],
-                         [{"kind": "ServiceAccount", "name": "quorum-ca", "namespace": "own"}])
+                         [{"kind": "ServiceAccount", "name": name, "namespace": "own"}
+                          for name in ("quorum-ca", "quorum-rotate")])
+        binding = self.foreign(SHOP | {"tls": SECRET})["123", "RoleBinding"]
+        self.assertEqual([subject["name"] for subject in binding["subjects"]], ["quorum-ca"])
         self.assertEqual(set(self.foreign(PLAIN | SHOP)), {("shop", "Service"), ("123", "Service")})
 
     def test_each_kind_of_certificate_reaches_the_namespaces(self) -> None:
@@ -103,6 +113,8 @@ class NamespacesTest(unittest.TestCase):
             (SHOP, {"quorum-ca": named, "quorum-rotate": named}),
             ({}, {"quorum-rotate": []}),
             (SHOP | {"tls": SECRET}, {"quorum-ca": named}),
+            ({"tls": SECRET, "clientNamespaces": ["default"]},
+             {"quorum-ca": ["--namespace=default"]}),
             ({"tls": {"certManager": True}}, {"quorum-ca": ["--namespace=$(NAMESPACE)"]}),
             (SHOP | PLAIN, {}),
         ):
@@ -110,13 +122,24 @@ class NamespacesTest(unittest.TestCase):
                 {name: [word for word in pod["spec"]["containers"][0]["command"]
                         if word.startswith("--namespace")]
                  for (_, name), pod in pods(render(values)).items()
-                 if pod["spec"].get("serviceAccountName") == "quorum-ca"}, wanted)
+                 if pod["spec"].get("serviceAccountName") in ("quorum-ca", "quorum-rotate")},
+                wanted)
 
-    def test_only_a_generated_secret_may_be_changed(self) -> None:
-        for tls, verbs in (({}, ["get", "patch"]), (SECRET, ["get"])):
-            values = {"tls": tls, "clientNamespaces": ["default"]}
-            rule = render(values)["Role", "quorum-ca"]["rules"][0]
-            self.assertEqual((rule["verbs"], len(rule["resourceNames"])), (verbs, 1))
+    def test_only_the_rotation_may_change_the_secret(self) -> None:
+        reads = {"Deployment": ["get"]}
+        for tls, wanted in (({}, reads | {"CronJob": ["get", "patch"]}), (SECRET, reads)):
+            objects = render({"tls": tls, "clientNamespaces": ["default"]}, "--no-hooks")
+            verbs = {}
+            for (kind, _), pod in pods(objects).items():
+                if kind in ("Deployment", "CronJob"):
+                    account = pod["spec"]["serviceAccountName"]
+                    self.assertIn(("ServiceAccount", account), objects)
+                    secret, config_map = objects["Role", account]["rules"]
+                    self.assertEqual(len(secret["resourceNames"]), 1)
+                    self.assertEqual(config_map["resourceNames"], ["quorum-ca"])
+                    verbs[kind] = secret["verbs"]
+            self.assertEqual(verbs, wanted)
+            self.assertEqual(("Role", "quorum-rotate") in objects, "CronJob" in wanted)
 
     def test_a_restricted_policy_admits_the_namespaces(self) -> None:
         added = {"ports": [{"port": 7101}], "from": [

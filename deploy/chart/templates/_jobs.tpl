@@ -21,6 +21,8 @@ metadata:
     {{ . }}: {{ quote $hash }}
     {{- end }}
 spec:
+  # About a day of retries, because no upgrade with the same values runs a failed Job again.
+  backoffLimit: 240
   template:
     metadata:
       labels: {{- $labels | nindent 8 }}

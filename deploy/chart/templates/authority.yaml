@@ -5,11 +5,13 @@
 {{- $flags := list -}}
 {{- range .Values.clientNamespaces }}{{ $flags = append $flags (printf "--namespace=%s" .) }}{{ end -}}
 {{- if and .Values.tls.certManager (include "quorum.hasRoles" .) }}{{ $flags = append $flags "--namespace=$(NAMESPACE)" }}{{ end -}}
-{{- if or $generates (and $secret $flags) -}}
-{{- $pod := dict "root" . "offline" true "account" $name -}}
-{{- $rule := printf `- {apiGroups: [""], resources: [secrets], verbs: [%s], resourceNames: [%q]}` (empty $generates | ternary "get" "get, patch") $secret -}}
-{{ include "quorum.toolAccount" (dict "root" . "name" $name "rules" (printf "%s\n%s" $rule (include "quorum.writeRule" $name))) }}
+{{- $pod := dict "root" . "offline" true -}}
+{{- $rules := printf `- {apiGroups: [""], resources: [secrets], verbs: [%%s], resourceNames: [%q]}` $secret -}}
+{{- $rules = printf "%s\n%s" $rules (include "quorum.writeRule" $name) -}}
 {{- if $generates }}
+{{- $account := printf "%s-rotate" (include "quorum.name" .) }}
+---
+{{ include "quorum.toolAccount" (dict "root" . "name" $account "rules" (printf $rules "get, patch")) }}
 {{- $pause := printf "--pause=%s" (.Values.tls.rotationPause | default "10m") }}
 {{- $command := concat (include "quorum.issuingCommand" (list . "rotate") | fromJsonArray) $flags (list $pause) }}
 ---
@@ -18,7 +20,7 @@
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ include "quorum.name" . }}-rotate
+  name: {{ $account }}
   {{- include "quorum.namespace" . }}
   labels: {{- include "quorum.toolLabels" . | nindent 4 }}
 spec:
@@ -30,9 +32,11 @@ spec:
       template:
         metadata:
           labels: {{- include "quorum.toolLabels" . | nindent 12 }}
-        spec: {{- include "quorum.toolPod" (merge (dict "command" $command) $pod) | nindent 10 }}
+        spec: {{- include "quorum.toolPod" (merge (dict "command" $command "account" $account) $pod) | nindent 10 }}
 {{- end }}
-{{- if $flags }}
+{{- if and $secret $flags }}
+---
+{{ include "quorum.toolAccount" (dict "root" . "name" $name "rules" (printf $rules "get")) }}
 {{- $command := concat (include "quorum.secretCommand" (list . "publish") | fromJsonArray) $flags (list "--every=10s" (printf "--kube-api=%s" .Values.mark.apiServer)) }}
 ---
 # Not a Job, because the CA changes without an upgrade. The ConfigMaps are in no manifest, so that no
@@ -51,6 +55,5 @@ spec:
     metadata:
       labels: {{- include "quorum.toolLabels" . | nindent 8 }}
         quorum.io/tool: ca
-    spec: {{- include "quorum.toolPod" (merge (dict "command" $command "daemon" true) $pod) | nindent 6 }}
-{{- end }}
+    spec: {{- include "quorum.toolPod" (merge (dict "command" $command "account" $name "daemon" true) $pod) | nindent 6 }}
 {{- end }}

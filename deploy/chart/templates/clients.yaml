@@ -34,5 +34,8 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-ca}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}-ca, namespace: {{ quote $.Release.Namespace }}}
+  {{- if include "quorum.generates" $ }}
+  - {kind: ServiceAccount, name: {{ $name }}-rotate, namespace: {{ quote $.Release.Namespace }}}
+  {{- end }}
 {{- end }}
 {{- end }}
