@@ -93,8 +93,9 @@ void GroupMember::OnAlive(const v1::LeadResponse::Alive& alive) {
   }
   unowned_.clear();
   if (!alive.has_unowned()) return;
-  unowned_ = absl::StrCat("the partition ", alive.unowned().partition(), " has been unowned for ",
-                          alive.unowned().duration().seconds(), " s: ", alive.unowned().reason());
+  unowned_ = absl::StrCat(context_.first.group(), ":", alive.unowned().partition(),
+                          " has been blocked for ", alive.unowned().duration().seconds(),
+                          " s, and stays unowned: ", alive.unowned().reason());
 }
 
 void GroupMember::Hear(uint64_t number) {
