@@ -202,7 +202,8 @@ class _Lock:
                 present = value
             else:
                 assert values[int(value.split()[1])] == present, f"a stale write at {offset}"
-        assert self.writes() == sorted(self.writes()), "a token has fallen"
+        writes = self.writes()
+        assert writes == sorted(writes), f"a token has fallen: {writes}"
 
 
 def _for_each_lock(scene: Scene, cluster: Cluster) -> list[_Lock]:

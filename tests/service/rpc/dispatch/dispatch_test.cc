@@ -123,7 +123,7 @@ void AddNamingFields(const Descriptor& type, const std::string& prefix,
     const FieldDescriptor& field = *type.field(i);
     const std::string name(field.name());
     const bool naming = absl::StrContains(name, "topic") || absl::StrContains(name, "name") ||
-                        absl::StrContains(name, "token");
+                        absl::StrContains(name, "token") || name == "group";
     const size_t before = paths->size();
     if (field.message_type() != nullptr) {
       AddNamingFields(*field.message_type(), prefix + name + ".", paths);
@@ -211,10 +211,11 @@ TEST(MethodsTest, APlantedFieldIsFoundInEachRequestThatHoldsIt) {
 // its prefix, and one of History names no byte (service/frontend/keys/snapshot_marks.h). Only a
 // node may send a tenant's `producer`.
 constexpr char kFieldsWithoutKeys[] =
-    "binary binary_value cluster_id committed_epoch committed_offset forwarded_by if_absent "
-    "if_binary_value if_owner if_value if_version keys_only min_offset no_forward page_size "
-    "page_token partition partition_count producer progress_interval resume_token retry since "
-    "stale_ok timeout topic topic_id ttl turn until value waited";
+    "binary binary_value cluster_id committed_epoch committed_offset forwarded_by holder if_absent "
+    "if_binary_value if_owner if_value if_version keys_only min_offset no_forward nonce page_size "
+    "page_token partition partition_count producer progress_interval release resume_token retry "
+    "since "
+    "stale_ok ticket timeout topic topic_id ttl turn until value wait waited";
 
 // Adds the fields below `path` that the row does not check, and that the list above lacks.
 void AddUndecidedFields(const Descriptor& type, const std::string& path, const Rights& rights,
@@ -253,7 +254,7 @@ TEST(MethodsTest, EachFieldThatATenantMaySendIsCheckedOrExcused) {
   }
   std::sort(open.begin(), open.end());
   EXPECT_EQ(open, (std::vector<std::string>{"AwaitTurn", "Commit", "Delete", "Get", "Get",
-                                            "History", "List", "Put", "Txn", "Watch"}));
+                                            "History", "List", "Lock", "Put", "Txn", "Watch"}));
 }
 
 TEST(MethodsTest, APlantedKeyFieldIsFound) {
