@@ -228,9 +228,13 @@ func TestANewStreamRepeatsAllAnswers(t *testing.T) {
 				number, want = 4, consumeSilenceMax
 			}
 			expectEqual(c.t, time.Since(began).Truncate(100*time.Millisecond), want)
-			expectEqual(c.t, old.closed() && c.node != old.node, true)
+			expectEqual(c.t, c.node != old.node, true)
+			// A silent stream stays open until the next lease, because a close starts the grace.
+			expectEqual(c.t, old.closed(), end != errLate)
 			c.hears(opening + fmt.Sprintf(
 				`resume_token: "r" acks: "a" running: ["b", "c"] number: %d`, number))
+			c.say(leaseFor(uint64(number)))
+			expectEqual(c.t, old.closed(), true)
 			expectEqual(c.t, h.ctx.Err(), nil)
 		})
 	}
