@@ -36,6 +36,7 @@ class ConsumeStreamTest {
 
   private final BlockingQueue<Handling> calls = new LinkedBlockingQueue<>();
   private final BlockingQueue<ShardFailedException> errors = new LinkedBlockingQueue<>();
+  private final CompletableFuture<Boolean> caseEnd = new CompletableFuture<>();
   private ScriptedNode node;
   private QuorumClient client;
   private Future<Member> member;
@@ -60,6 +61,7 @@ class ConsumeStreamTest {
     client.close();
     var _ = Thread.interrupted();
     node.close();
+    caseEnd.complete(true);
   }
 
   @Test
@@ -210,6 +212,8 @@ class ConsumeStreamTest {
 
   private void handle(Batch batch) throws Exception {
     var call = new Handling(batch, new CompletableFuture<>());
+    // A handler that outlived its case would hang the cases that wait for all threads.
+    var _ = caseEnd.thenAccept(call.outcome::complete);
     calls.add(call);
     if (!call.outcome.get()) {
       throw new IOException("\udc80" + "x".repeat(5000));
