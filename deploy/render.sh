@@ -11,7 +11,7 @@ render=(helm template quorum "${deploy}/chart" "${@:2}")
 files=({account,authority,certificates,disruption,issuer}.yaml
   {networkpolicy,services,statefulset,topics}.yaml)
 all="$("${render[@]}" --no-hooks)"
-for file in $(sed -n 's|^# Source: .*/templates/||p' <<<"${all}" | sort -u); do
+sed -n 's|^# Source: .*/templates/||p' <<<"${all}" | sort -u | while read -r file; do
   if [[ " ${files[*]} " != *" ${file} "* ]]; then
     echo "warning: the plain manifests omit ${file}, which your values need; use helm template" >&2
   fi
