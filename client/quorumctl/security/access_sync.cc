@@ -79,8 +79,9 @@ struct AccessSync : Command {
   absl::Status Record(const AccessLists& lists) {
     record.data = {{kGrantedKey, Line(AccessJson(lists))}};
     absl::StatusOr<KubeObject> stored = kube.Apply(record);
-    if (stored.ok()) record = *std::move(stored);
-    return stored.status();
+    if (!stored.ok()) return stored.status();
+    record = *std::move(stored);
+    return absl::OkStatus();
   }
 
   absl::StatusOr<AccessLists> ReadRecord() {
