@@ -56,13 +56,13 @@ What is restored:
 ACL entries:
   - --grants needs the role admin. After the topics, it adds the ACL entries and quotas that the
     cluster lacks, and prints each one. It deletes nothing, and adds no entry of the role admin.
-  - An entry that was revoked after the backup returns. Tokens must be created again.
+  - It also adds the entries that were revoked after the backup. Tokens must be created again.
   - Without --grants no entry changes, and a restore of all topics names the missing ones.
 
 Failures and repeats:
   - The command stops at the first topic that fails, and keeps the earlier ones.
   - After an interruption, the same command resumes.
-  - Repeating a finished restore changes nothing. It fails if the epochs miss --after-epoch.
+  - Repeating a finished restore changes no topic. It fails if the epochs miss --after-epoch.
   - You need --replace-id to roll back to the same backup again, or if the restored topic has
     lost a partition.
 

@@ -132,7 +132,9 @@ type LogServiceClient interface {
 	//
 	// The caller needs `read` on the topic, and `read` and `fence` on the group. A debt of the read
 	// quota delays batches. The stream ends with OK only after `leave` or `until_end`, or when the
-	// client closes its side. No message is larger than 4 MiB, unless a single record nearly is.
+	// client closes its side. A client that closes it directly after the first request could answer
+	// no batch, so it gets INVALID_REQUEST. No message is larger than 4 MiB, unless a single record
+	// nearly is.
 	//
 	// Errors: those of LeadService.Lead for the group's topic, UNKNOWN_TOPIC_OR_PARTITION for both
 	// topics, and INVALID_REQUEST if a topic has settings that do not fit. The stream also ends, with
@@ -426,7 +428,9 @@ type LogServiceServer interface {
 	//
 	// The caller needs `read` on the topic, and `read` and `fence` on the group. A debt of the read
 	// quota delays batches. The stream ends with OK only after `leave` or `until_end`, or when the
-	// client closes its side. No message is larger than 4 MiB, unless a single record nearly is.
+	// client closes its side. A client that closes it directly after the first request could answer
+	// no batch, so it gets INVALID_REQUEST. No message is larger than 4 MiB, unless a single record
+	// nearly is.
 	//
 	// Errors: those of LeadService.Lead for the group's topic, UNKNOWN_TOPIC_OR_PARTITION for both
 	// topics, and INVALID_REQUEST if a topic has settings that do not fit. The stream also ends, with
