@@ -193,10 +193,10 @@ void PartitionConsumer::Open(int64_t end) {
 
 void PartitionConsumer::FollowFeed() {
   // Without a position, records could expire unnoticed.
-  if (lacks_position_ && feed_->position().has_value()) {
+  if (lacks_position_ && feed_->position().has_value() && !is_storing_) {
     lacks_position_ = false;
-    unstored_ = feed_->position();
-    store_due_ = context_.Now();
+    Await(stored_.StoreFirst(storer_, *feed_->position()));
+    if (!feed_.has_value()) return;
   }
   const std::optional<grpc::Status> outcome = feed_->outcome();
   if (outcome.has_value())
@@ -204,17 +204,26 @@ void PartitionConsumer::FollowFeed() {
 }
 
 void PartitionConsumer::Store() {
-  if (!unstored_.has_value() || std::exchange(is_storing_, true)) return;
-  stored_.Store(storer_, *std::exchange(unstored_, std::nullopt), unstored_base_)
-      .Start([this](const grpc::Status& status) {
-        is_storing_ = false;
-        context_.wake();
-        if (status.ok() && has_handled_) backoff_ = {};
-        if (status.ok()) return;
-        if (HasReason(RpcStatusOf(status), v1::ERROR_REASON_CONDITION_FAILED)) return OnRevoked();
-        Fail(Reworded(status,
-                      "cannot store the position in the group's topic: " + status.error_message()));
-      });
+  if (!unstored_.has_value() || is_storing_) return;
+  Await(stored_.Store(storer_, *std::exchange(unstored_, std::nullopt), unstored_base_));
+}
+
+void PartitionConsumer::Await(Task<grpc::Status> store) {
+  is_storing_ = true;
+  std::move(store).Start([this](const grpc::Status& status) {
+    is_storing_ = false;
+    context_.wake();
+    if (status.ok() && has_handled_) backoff_ = {};
+    if (status.ok()) return;
+    if (status.error_code() == grpc::StatusCode::ALREADY_EXISTS) {
+      // Another stream has stored the first position. No batch has left, so reading starts again.
+      loader_.reset();
+      return feed_.reset();
+    }
+    if (HasReason(RpcStatusOf(status), v1::ERROR_REASON_CONDITION_FAILED)) return OnRevoked();
+    Fail(Reworded(status,
+                  "cannot store the position in the group's topic: " + status.error_message()));
+  });
 }
 
 void PartitionConsumer::Report() {
@@ -239,7 +248,7 @@ size_t PartitionConsumer::UnansweredBytes() const {
 }
 
 bool PartitionConsumer::WantsBatch() const {
-  if (!feed_.has_value() || is_stopped_) return false;
+  if (!feed_.has_value() || is_stopped_ || lacks_position_) return false;
   // The node stores an ack even if its client crashes. So a large batch may travel during the
   // commit of the one before it, and two repeat only if that commit fails too.
   const bool overlaps = has_handled_ && !unstored_.has_value() && feed_->records() > 0 &&

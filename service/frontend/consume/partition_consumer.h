@@ -22,6 +22,7 @@
 #include <string>
 #include <vector>
 
+#include "base/task.h"
 #include "base/time.h"
 #include "service/frontend/consume/consume_context.h"
 #include "service/frontend/consume/consume_tokens.h"
@@ -104,6 +105,7 @@ class PartitionConsumer {
   void Resize(int64_t records, Duration took);
   void Open(int64_t end);
   void FollowFeed();
+  void Await(Task<grpc::Status> store);
   void Fail(const grpc::Status& problem);
   void Stop();
   void Report();

@@ -4,6 +4,7 @@
 //   1. A write needs the grant, so a replaced member stores nothing.
 //   2. A write needs the version that it has compared with. So no ack moves the position back,
 //      however late it arrives, and whichever nodes store acks of the same grant.
+//   3. A first position replaces none. Otherwise a start at the end of the log would skip records.
 //
 // Thread: the call's poller.
 
@@ -38,6 +39,8 @@ class StoredPosition {
   // a rewind. CONDITION_FAILED means that the grant has ended.
   Task<grpc::Status> Store(InnerClient& client, GroupPosition position,
                            std::optional<int64_t> base_offset);
+  // After a Load that found none. ALREADY_EXISTS means that the group has a position by now.
+  Task<grpc::Status> StoreFirst(InnerClient& client, GroupPosition position);
 
   // As last seen.
   int64_t offset() const { return position_.value_or(GroupPosition()).offset; }
@@ -45,10 +48,12 @@ class StoredPosition {
 
  private:
   template <typename Response, typename Request>
-  Task<Reply<Response>> Insist(InnerClient& client, Request request);
+  Task<Reply<Response>> Insist(InnerClient& client, Request request, IfCallerLeaves rule);
   template <typename Request>
   Request AboutGroup() const;
-  Task<grpc::Status> Read(InnerClient& client);
+  Task<grpc::Status> Read(InnerClient& client, IfCallerLeaves rule);
+  // ALREADY_EXISTS means that the key has changed since it was last seen.
+  Task<grpc::Status> Write(InnerClient& client, GroupPosition position);
   Task<grpc::Status> CheckAgainstLog(InnerClient& client, GroupPosition position);
 
   ConsumeContext& context_;

@@ -83,11 +83,10 @@ void ConsumerOracle::OnStored(uint32_t index, const std::string& value) {
   Partition& partition = partitions_[index];
   const int64_t offset = frontend::ParsePosition(value).value().offset;
   const std::optional<int64_t> before = std::exchange(partition.stored, offset);
-  // Each stream of a new group may store a first position, which lies before all records.
-  const bool is_first =
-      !world_.oracle.Committed({input_, index}).HasData(Offset(0), Offset(offset));
-  const bool is_right = offset >= before.value_or(0) &&
-                        (is_first || partition.acks.contains({partition.token, offset}));
+  const bool is_right =
+      before.has_value()
+          ? offset >= *before && partition.acks.contains({partition.token, offset})
+          : !world_.oracle.Committed({input_, index}).HasData(Offset(0), Offset(offset));
   if (is_right) return;
   world_.failure.Report("C2", "partition ", index, " stores ", offset, " after ",
                         before.value_or(-1), " under the grant ", partition.token);
