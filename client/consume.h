@@ -13,7 +13,7 @@
 // Guarantees:
 //   1. Each record is delivered at least once, and in the order of its partition.
 //   2. Only a success of the handler advances the position. A crash repeats at most one batch of
-//      each partition, or two large ones if its position cannot be stored at that time.
+//      each partition, or two of a large backlog if its position cannot be stored at that time.
 //      ConsumeOptions::store_interval trades that bound for speed.
 //   3. A revoke or a stop waits for the running handlers. It repeats nothing if they return within
 //      the group's lead.timeout.ms. A batch that takes longer causes a warning.

@@ -57,9 +57,9 @@ type Batch struct {
 // The function handle gets the batches of one partition in order, and those of different partitions
 // concurrently. Its success stores the position behind the batch, and nothing else does. So each
 // record is handled at least once, and by default a crash repeats one batch of each partition, or
-// two large ones if its position cannot be stored then. A frozen member may finish its batch beside
-// its successor, so effects must be idempotent or check [Batch.Token]. A batch has the records that
-// have arrived, and never waits for more.
+// two of a large backlog if its position cannot be stored then. A frozen member may finish its
+// batch beside its successor, so effects must be idempotent or check [Batch.Token]. A batch has the
+// records that have arrived, and never waits for more.
 //
 // After each grant the first batch has one record. The limit doubles with each full batch that
 // takes at most a third of the group's lead.timeout.ms, or twice the time of a single record. A
