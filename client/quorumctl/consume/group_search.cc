@@ -168,6 +168,7 @@ FoundGroups FindGroups(GroupCalls& calls, const std::string& input, const std::s
   const Result<v1::DescribeCallerResponse> caller = admin.DescribeCaller(calls.Call());
   ReadableTopics topics;
   std::vector<Candidate> candidates;
+  std::set<std::string> unreadable;
   for (const Topic& topic : listed.value()) {
     const bool is_wanted = group.empty() || topic.name() == group;
     const bool is_candidate = is_wanted && !FindGroupFault(topic).has_value();
@@ -176,6 +177,8 @@ FoundGroups FindGroups(GroupCalls& calls, const std::string& input, const std::s
       if (is_candidate) candidates.push_back({&topic});
     } else if (is_candidate) {
       ++found.unreadable_count;
+    } else {
+      unreadable.insert(topic.name());
     }
   }
   calls.ForEach(candidates.size(), [&](size_t at) {
@@ -198,6 +201,7 @@ FoundGroups FindGroups(GroupCalls& calls, const std::string& input, const std::s
   calls.ForEach(candidates.size(),
                 [&](size_t at) { AddInputs(calls, topics, input, &candidates[at]); });
   for (Candidate& one : candidates) {
+    for (const std::string& name : one.names) found.unreadable_count += unreadable.erase(name);
     for (GroupLag& lag : one.groups) found.groups.push_back(std::move(lag));
     if (!one.error.has_value() || IsOutOfSight(*one.error)) continue;
     found.failures.push_back({one.topic->name(), *one.error});

@@ -32,7 +32,7 @@ struct FoundGroups {
   // Sorted by group, and then by input. They are not measured yet.
   std::vector<GroupLag> groups;
   std::vector<Failure> failures;
-  // The topics that may be groups, but that the caller may not read.
+  // The topics that are inputs or may be groups, but that the caller may not read.
   size_t unreadable_count = 0;
 };
 

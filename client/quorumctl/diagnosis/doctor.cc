@@ -47,7 +47,8 @@ Output:
 
 Exit codes:
   - 10 for a warning or worse, and otherwise 11 if a check was skipped.
-  - 0 for notes, such as a replication factor below 3, or a consumer group without a member.)";
+  - 0 for notes, such as a replication factor below 3, or a consumer group that has no member or
+    was not checked.)";
 
 struct Doctor : Command {
   std::optional<std::string> bundle;

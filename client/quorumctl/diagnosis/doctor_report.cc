@@ -69,10 +69,12 @@ size_t CountOf(Severity severity, const std::vector<Finding>& findings) {
       findings.begin(), findings.end(), [&](const Finding& f) { return f.severity == severity; }));
 }
 
-std::string LastLineOfDoctor(const std::vector<Finding>& findings) {
+std::string LastLineOfDoctor(const Survey& survey, const std::vector<Finding>& findings) {
   const size_t critical = CountOf(Severity::kCritical, findings);
   const size_t problems = critical + CountOf(Severity::kWarning, findings);
-  const bool whole = CountOf(Severity::kUnchecked, findings) == 0;
+  const bool lacks_groups = survey.groups.has_value() &&
+                            (!survey.groups->is_complete || survey.groups->unreadable_count > 0);
+  const bool whole = CountOf(Severity::kUnchecked, findings) == 0 && !lacks_groups;
   if (problems == 0 && whole) {
     return "no problem in nodes, versions, clocks, fsync latency, disk space, links, racks, "
            "partitions, certificates, tenants or consumer groups";
@@ -114,7 +116,7 @@ std::string DoctorText(const Survey& survey, const std::vector<Finding>& finding
   for (const Finding& finding : findings) {
     absl::StrAppend(&text, TextOfFinding(finding, has_colour), "\n");
   }
-  return absl::StrCat(text, LastLineOfDoctor(findings), "\n");
+  return absl::StrCat(text, LastLineOfDoctor(survey, findings), "\n");
 }
 
 Json BundleJson(const Survey& survey, const std::vector<Finding>& findings) {

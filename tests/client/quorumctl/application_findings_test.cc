@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "client/quorumctl/diagnosis/doctor_report.h"
 #include "client/quorumctl/diagnosis/findings.h"
 #include "client/quorumctl/diagnosis/group_survey.h"
 
@@ -103,6 +104,8 @@ TEST_F(ApplicationFindingsTest, GroupsThatWereNotCheckedAreNotes) {
             (Lines{"note: some consumer groups were not checked, because a partition has not "
                    "answered in time",
                    "note: consumer groups were not checked in 2 topics that you may not read"}));
+  EXPECT_TRUE(DoctorText(inspected_, {}, /*has_colour=*/false)
+                  .ends_with("no problem found; some checks were skipped\n"));
 }
 
 TEST_F(ApplicationFindingsTest, ATenantIsNamedAboveEightyPercentOfItsLimit) {

@@ -139,6 +139,11 @@ class ConsoleVerdictTest(ConsoleCase):
         self.assertIn(note, self.ctl(f"doctor {viewer}", None).stdout)
         self.assertTrue(json.loads(get(url + "keys?topic=runner&tenant=YQ==")[2])["denied"])
         self.photograph("_observer")
+        alter_access(self.cluster, put_grants=[grant("cn:viewer", "read", group)
+                                               for group in ("runner", "nightly")])
+        self.assertIn("not checked in 1 topic that", self.ctl(f"doctor {viewer}", None).stdout)
+        for group in ("runner", "nightly"):
+            self.ctl(f"access revoke cn:viewer read {group}")
 
         self.ctl("access revoke cn:viewer observe")
         self.see("#banner", "^The cluster denies you. .* observe role.* ACCESS_DENIED")
