@@ -79,6 +79,8 @@ class ServerCall {
   virtual CallHost* host() const { return nullptr; }
   // The node makes this call as a step of another one (inner_calls.h).
   virtual bool IsInner() const { return false; }
+  // The node repeats a call whose bytes the caller's quota has already counted.
+  virtual bool IsPaidFor() const { return false; }
 
   // `key` must be a constant.
   virtual void AddTrailer(const char* key, const std::string& value) = 0;

@@ -3,7 +3,9 @@
 #include <grpcpp/support/slice.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <memory>
 #include <optional>
@@ -33,13 +35,18 @@ constexpr size_t kSmallResultBytesMax = 16 << 10;
 constexpr size_t kUnreadResultBytesMax = kBatchOperationsMax * kSmallResultBytesMax;
 // A larger result gets a message of its own.
 constexpr size_t kResultMessageBytes = size_t{1} << 20;
+// A batch whose client takes longer to read a message is cancelled if others lack memory.
+constexpr Duration kResultReadMax = std::chrono::seconds(1);
 
-// It destroys itself.
 class BatchStream final : public Reactor {
  public:
   BatchStream(BatchParts& shared, ServerCall& call, const RequestReader& reader)
-      : Reactor(call), shared_(shared), parts_(shared.parts), reader_(reader) {
-    call.Read(&wire_);
+      : Reactor(call), shared_(shared), parts_(shared.parts), reader_(reader) {}
+
+  // `self` owns this stream.
+  void Start(std::shared_ptr<BatchStream> self) {
+    self_ = std::move(self);
+    server_call().Read(&wire_);
   }
 
   void OnReadDone(bool /*ok*/) override {
@@ -54,11 +61,15 @@ class BatchStream final : public Reactor {
 
   // After a failed write the others fail too.
   void OnWriteDone(bool /*ok*/) override {
+    shared_.requests.Settled(lingering_);
     unread_bytes_ -= std::exchange(writing_bytes_, 0);
     Advance();
   }
 
-  void OnDone() override { delete this; }
+  void OnDone() override {
+    shared_.requests.Settled(lingering_);
+    self_.reset();
+  }
 
  private:
   struct Attempt {
@@ -75,6 +86,8 @@ class BatchStream final : public Reactor {
                       grpc::Slice(request.data(), request.size(), grpc::Slice::STATIC_SLICE)),
           attempt(its_attempt),
           stream_(stream) {}
+
+    bool IsPaidFor() const override { return attempt.dropped_bytes > 0; }
 
     const Attempt attempt;
     grpc::Slice response;
@@ -96,13 +109,21 @@ class BatchStream final : public Reactor {
     auto operations = SplitBatch(request_.bytes());
     if (!operations) return operations.error();
     operations_ = *std::move(operations);
-    charge_ = shared_.requests.Take(MemoryUse::kRecords, BytesWith(operations_.size()));
+    charge_ = TakeFrom(shared_.requests, BytesWith(operations_.size()));
     if (charge_) return std::nullopt;
     return Throttled(ThrottleCause::kCallMemory, "this node has no memory left for batches");
   }
 
+  // A failure makes room for the retry.
+  MemoryBudget::Charge TakeFrom(MemoryBudget& budget, size_t bytes) {
+    MemoryBudget::Charge charge = budget.Take(MemoryUse::kRecords, bytes);
+    if (!charge) shared_.requests.EndSlow(parts_.clock.Now() - kResultReadMax);
+    return charge;
+  }
+
   size_t BytesWith(size_t open) const {
-    return kRequestCopies * request_.bytes().size() + kOpenOperationBytes * open;
+    return kRequestCopies * request_.bytes().size() + kOpenOperationBytes * open +
+           unread_free_bytes_;
   }
 
   void Run(Attempt attempt) {
@@ -159,7 +180,8 @@ class BatchStream final : public Reactor {
       return dropped_.push_back({index, size});
     }
     grpc::Status status = operation.status;
-    if (is_get && size > kFreeResultBytesMax && !shared_.results.Take(MemoryUse::kRecords, size)) {
+    const bool needs_room = is_get && size > kFreeResultBytesMax;
+    if (needs_room && !TakeFrom(shared_.results, size)) {
       status = NoMemoryForReaders().ToGrpc();
     } else if (dropped_bytes > 0 && status.error_code() == grpc::StatusCode::CANCELLED) {
       status = CallError(v1::ERROR_REASON_REQUEST_TIMED_OUT,
@@ -183,6 +205,7 @@ class BatchStream final : public Reactor {
                          &message);
     message.append(head).append(rest);
     unread_bytes_ += message.size() - size_before;
+    if (!needs_room || !status.ok()) unread_free_bytes_ += message.size() - size_before;
   }
 
   // Repeats the dropped Gets that fit now, and then writes or ends the stream.
@@ -194,9 +217,10 @@ class BatchStream final : public Reactor {
       Run(dropped_.front());
       dropped_.pop_front();
     }
+    unread_free_bytes_ = std::min(unread_free_bytes_, unread_bytes_);
     charge_.Resize(BytesWith(open_));
-    unread_ = parts_.memory.Hold(MemoryUse::kRecords, unread_bytes_);
-    unread_share_ = shared_.results.Hold(MemoryUse::kRecords, unread_bytes_);
+    unread_ = parts_.memory.Hold(MemoryUse::kRecords, unread_bytes_ - unread_free_bytes_);
+    unread_share_ = shared_.results.Hold(MemoryUse::kRecords, unread_.bytes());
     if (writing_bytes_ > 0) return;
     const bool is_complete = open_ == 0 && dropped_.empty();
     if (unsent_.empty()) {
@@ -206,11 +230,21 @@ class BatchStream final : public Reactor {
     const grpc::Slice bytes(unsent_.front());
     grpc::ByteBuffer message(&bytes, 1);
     unsent_.pop_front();
+    AwaitReader();
     if (is_complete && unsent_.empty()) return server_call().Close(&message, grpc::Status::OK);
     writing_bytes_ = bytes.size();
     server_call().Write(&message);
   }
 
+  void AwaitReader() {
+    const auto cancel = [weak = std::weak_ptr(self_)] {
+      if (const auto self = weak.lock()) self->server_call().Cancel();
+    };
+    lingering_ = shared_.requests.Linger(
+        parts_.clock.Now(), [host = server_call().host(), cancel] { host->Post(cancel); });
+  }
+
+  std::shared_ptr<BatchStream> self_;
   BatchParts& shared_;
   ClientParts& parts_;
   const RequestReader reader_;
@@ -230,6 +264,9 @@ class BatchStream final : public Reactor {
   size_t writing_bytes_ = 0;
   // The bytes of those two, and the room that repeated Gets have reserved.
   size_t unread_bytes_ = 0;
+  // Those of them that needed no room. They count in `charge_`, so that Admit bounds them.
+  size_t unread_free_bytes_ = 0;
+  uint64_t lingering_ = 0;
   MemoryBudget::Charge unread_;
   MemoryBudget::Charge unread_share_;
 
@@ -240,10 +277,9 @@ class BatchStream final : public Reactor {
 
 }  // namespace
 
-// NOLINTBEGIN(clang-analyzer-cplusplus.NewDeleteLeaks)
 void ServeBatch(BatchParts& shared, ServerCall& call, const RequestReader& reader) {
-  new BatchStream(shared, call, reader);
+  const auto stream = std::make_shared<BatchStream>(shared, call, reader);
+  stream->Start(stream);
 }
-// NOLINTEND(clang-analyzer-cplusplus.NewDeleteLeaks)
 
 }  // namespace quorum::frontend

@@ -137,7 +137,7 @@ std::optional<CallError> CallAuthorizer::Check() {
   const bool metered = table_ != nullptr && is_entry_node() && rules_.rights().metered;
   if (const access::Quota* quota = metered ? table_->QuotaOf(principal_) : nullptr) {
     rate_ = meter() == Meter::kReads ? quota->read_bytes_per_second : quota->write_bytes_per_second;
-    if (!rules_.rights().rate_limited) rate_.reset();
+    if (!rules_.rights().rate_limited || call_.IsPaidFor()) rate_.reset();
     calls_max_ = quota->calls_max;
   }
   const Right right = rules_.rights().right;

@@ -70,6 +70,16 @@ class BatchRightsTest(TenantCase):
         read, = outcomes(tenant, [self.operation("get", key="a/k")])
         self.assertEqual(read.reason, "OK", "a debt of writes refuses no read")
 
+    def test_a_get_that_the_node_repeats_meets_no_debt_of_its_first_attempt(self) -> None:
+        tenants = self.begin("repeated", "read")
+        for n in range(60):
+            self.admins[0].fill({f"a/{n}": "v" * 100 * KIB})
+        quota = {"principal": f"jwt:{self.topic}", "read_bytes_per_second": 1024 * KIB}
+        alter_access(self.cluster, put_quotas=[quota])
+        reads = [self.operation("get", key=f"a/{n}") for n in range(60)]
+        self.assertEqual({one.reason for one in outcomes(tenants[0], reads)}, {"OK"})
+        self.assertEqual(outcomes(tenants[0], reads[:1])[0].reason, "THROTTLED")
+
 
 if __name__ == "__main__":
     case_report.main()

@@ -229,6 +229,43 @@ TEST_F(BatchTest, ManyClientsThatDoNotReadStarveNeitherSingleCallsNorSmallOperat
   for (const auto& client : stalled) client->stream->Cancel();
 }
 
+TEST_F(BatchTest, ClientsThatDoNotReadGiveWayToOneThatDoes) {
+  ASSERT_EQ(cluster_.Fill("t", 0, 20, 100'000), "OK");
+  const int leader = cluster_.LeaderOf(id_);
+  // The first fills the memory of results, and the second that of requests.
+  v1::BatchRequest padded = Gets(20);
+  padded.add_operations()->mutable_get()->set_key(std::string(2'000'000, 'k'));
+  for (const v1::BatchRequest& batch : {Gets(20), padded}) {
+    std::vector<std::shared_ptr<Results>> stalled;
+    for (int i = 0; i < 80; ++i) {
+      stalled.push_back(Send(leader, batch.SerializeAsString(), /*stalled=*/true));
+      cluster_.RunFor(std::chrono::milliseconds(5));
+    }
+    cluster_.RunFor(seconds(2));
+    ASSERT_NE(Await(leader, batch.SerializeAsString())->ReasonAt(0), "OK");
+    cluster_.RunFor(std::chrono::milliseconds(100));
+    EXPECT_EQ(Await(leader, batch.SerializeAsString())->ReasonAt(0), "OK");
+    for (const auto& client : stalled) client->stream->Cancel();
+    cluster_.RunFor(seconds(1));
+  }
+}
+
+TEST_F(BatchTest, UnreadSmallResultsTakeNoneOfTheReadersMemory) {
+  ASSERT_EQ(cluster_.Fill("t", 0, 128, 400), "OK");
+  const int leader = cluster_.LeaderOf(id_);
+  std::vector<std::shared_ptr<Results>> stalled;
+  for (int i = 0; i < 10; ++i) {
+    stalled.push_back(Send(leader, Gets(128).SerializeAsString(), /*stalled=*/true));
+  }
+  cluster_.RunFor(seconds(5));
+  EXPECT_EQ(HeldAt(leader), 0u);
+  for (const auto& client : stalled) {
+    client->Resume();
+    cluster_.RunUntil([&] { return client->end.has_value(); });
+    EXPECT_EQ(client->by_index.size(), 128u);
+  }
+}
+
 TEST_F(BatchTest, OpenBatchesLeaveMemoryForSingleCalls) {
   ASSERT_EQ(cluster_.Fill("t", 0, 1, 100'000), "OK");
   const int leader = cluster_.LeaderOf(id_);
