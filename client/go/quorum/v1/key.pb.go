@@ -36,7 +36,8 @@ const (
 	Turn_TURN_UNSPECIFIED Turn = 0
 	// The write also fails with CONDITION_FAILED while others wait for the key, even if it is absent.
 	Turn_TURN_YIELD Turn = 1
-	// The write ignores the queue, because AwaitTurn has called the caller, or the caller cannot wait.
+	// The write ignores the queue, because AwaitTurn has called the caller, or the caller cannot
+	// wait.
 	Turn_TURN_TAKE Turn = 2
 )
 
@@ -1438,7 +1439,8 @@ func (x *BatchRequest) GetOperations() []*BatchRequest_Operation {
 // The results of a batch that have become ready together.
 type BatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In no order. Each operation gets one result in the whole stream. A message stays below 4 MiB.
+	// In no order. Each operation gets one result in the whole stream. A message stays below 4 MiB,
+	// unless a single value nearly is that large.
 	Results       []*BatchResponse_Result `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2832,8 +2834,8 @@ type BatchRequest_Operation struct {
 	//	*BatchRequest_Operation_Txn
 	//	*BatchRequest_Operation_Commit
 	Request isBatchRequest_Operation_Request `protobuf_oneof:"request"`
-	// The deadline that the operation's own call would have, in milliseconds after the node has read
-	// the batch. The deadline of the whole call holds too. 0: only that one holds.
+	// The deadline that the operation's own call would have, in milliseconds after the node has
+	// read the batch. The deadline of the whole call holds too. 0: only that one holds.
 	DeadlineMs    uint32 `protobuf:"varint,6,opt,name=deadline_ms,json=deadlineMs,proto3" json:"deadline_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -40,8 +40,8 @@ const (
 // record, and a key's value is its last one. Errors are those of LogService (error.proto). Every
 // call may also fail with WRONG_CLEANUP_POLICY.
 //
-// A node keeps the keys of a partition in memory, as a *table*, from the first read on. If that does
-// not fit `--table-memory`, Get scans the partition, and List and conditions fail with
+// A node keeps the keys of a partition in memory, as a *table*, from the first read on. If that
+// does not fit `--table-memory`, Get scans the partition, and List and conditions fail with
 // QUOTA_EXCEEDED.
 //
 // With the topic setting `tenant.bytes`, each put needs the table too. A write that adds a key gets
@@ -93,12 +93,13 @@ type KeyServiceClient interface {
 	// Each call is safe to repeat (docs/errors.md, "When to retry"). The caller needs `read` and
 	// `write` on the key. A wait counts against the read quota, and the rest against the write quota.
 	Lock(ctx context.Context, in *LockRequest, opts ...grpc.CallOption) (*LockResponse, error)
-	// Returns one page of the entries with a prefix, ordered by partition and then by the key's bytes.
-	// Each page covers every write that was acknowledged before it, unless `stale_ok` is set. Neither
-	// pages nor partitions form one snapshot, but a key that exists throughout appears exactly once.
+	// Returns one page of the entries with a prefix, ordered by partition and then by the key's
+	// bytes. Each page covers every write that was acknowledged before it, unless `stale_ok` is set.
+	// Neither pages nor partitions form one snapshot, but a key that exists throughout appears
+	// exactly once.
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
-	// Streams the entries with a prefix, and then their changes. The client has three rules: clear the
-	// map at `reset`, trust it from `synced` on, and reconnect to any node with the last
+	// Streams the entries with a prefix, and then their changes. The client has three rules: clear
+	// the map at `reset`, trust it from `synced` on, and reconnect to any node with the last
 	// `resume_token`.
 	//
 	// A watch mirrors state. A `reset` may come at any time, and then skips changes, deletions too.
@@ -224,8 +225,8 @@ type KeyService_WatchClient = grpc.ServerStreamingClient[WatchResponse]
 // record, and a key's value is its last one. Errors are those of LogService (error.proto). Every
 // call may also fail with WRONG_CLEANUP_POLICY.
 //
-// A node keeps the keys of a partition in memory, as a *table*, from the first read on. If that does
-// not fit `--table-memory`, Get scans the partition, and List and conditions fail with
+// A node keeps the keys of a partition in memory, as a *table*, from the first read on. If that
+// does not fit `--table-memory`, Get scans the partition, and List and conditions fail with
 // QUOTA_EXCEEDED.
 //
 // With the topic setting `tenant.bytes`, each put needs the table too. A write that adds a key gets
@@ -277,12 +278,13 @@ type KeyServiceServer interface {
 	// Each call is safe to repeat (docs/errors.md, "When to retry"). The caller needs `read` and
 	// `write` on the key. A wait counts against the read quota, and the rest against the write quota.
 	Lock(context.Context, *LockRequest) (*LockResponse, error)
-	// Returns one page of the entries with a prefix, ordered by partition and then by the key's bytes.
-	// Each page covers every write that was acknowledged before it, unless `stale_ok` is set. Neither
-	// pages nor partitions form one snapshot, but a key that exists throughout appears exactly once.
+	// Returns one page of the entries with a prefix, ordered by partition and then by the key's
+	// bytes. Each page covers every write that was acknowledged before it, unless `stale_ok` is set.
+	// Neither pages nor partitions form one snapshot, but a key that exists throughout appears
+	// exactly once.
 	List(context.Context, *ListRequest) (*ListResponse, error)
-	// Streams the entries with a prefix, and then their changes. The client has three rules: clear the
-	// map at `reset`, trust it from `synced` on, and reconnect to any node with the last
+	// Streams the entries with a prefix, and then their changes. The client has three rules: clear
+	// the map at `reset`, trust it from `synced` on, and reconnect to any node with the last
 	// `resume_token`.
 	//
 	// A watch mirrors state. A `reset` may come at any time, and then skips changes, deletions too.

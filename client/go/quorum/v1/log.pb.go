@@ -1254,8 +1254,8 @@ type TailResponse struct {
 	//	*TailResponse_SnapshotEnd_
 	Message isTailResponse_Message `protobuf_oneof:"message"`
 	// Set in every message from a `reset` with a snapshot up to, but not in, its `snapshot_end`.
-	// These messages have no `next_offset`, except with `restored_offsets`. A new Tail continues after
-	// this message if it starts at the token.
+	// These messages have no `next_offset`, except with `restored_offsets`. A new Tail continues
+	// after this message if it starts at the token.
 	ResumeToken []byte `protobuf:"bytes,7,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
 	// The epoch that belongs to the `next_offset` or the `reset` of this message. Keep it with that
 	// position, for TailRequest.last_epoch. Absent if the node does not know it.
@@ -1573,8 +1573,9 @@ type ConsumeRequest struct {
 	MaxRecords uint32 `protobuf:"varint,7,opt,name=max_records,json=maxRecords,proto3" json:"max_records,omitempty"`
 	// The most batches without an answer, of all partitions together. 0: one. Raise it to handle
 	// partitions concurrently. Without `store_interval`, a partition gets its next batch only when
-	// the position behind the last one is stored. A batch of over 64 KiB already follows the ack. So
-	// two such batches can repeat if the client fails while its ack cannot be stored.
+	// the position behind the last one is stored. If the waiting records make batches of 64 KiB on
+	// average, the next one already follows the ack. Two batches can then repeat, if the client fails
+	// while its ack cannot be stored.
 	Window uint32 `protobuf:"varint,8,opt,name=window,proto3" json:"window,omitempty"`
 	// No batch is sent while those without an answer have so many bytes. 0: no such limit.
 	WindowBytes uint32 `protobuf:"varint,21,opt,name=window_bytes,json=windowBytes,proto3" json:"window_bytes,omitempty"`
@@ -2576,9 +2577,9 @@ type GetRequest_Partition struct {
 
 type GetRequest_PartitionCount struct {
 	// The number of partitions over which the writers spread their keys. The node hashes the key as
-	// the libraries do, with Kafka's murmur2: its first component with `key.partitioner=prefix`, and
-	// otherwise all of it. If the topic has another number, the result is INVALID_REQUEST, because a
-	// key that growth has moved would look absent.
+	// the libraries do, with Kafka's murmur2: its first component with `key.partitioner=prefix`,
+	// and otherwise all of it. If the topic has another number, the result is INVALID_REQUEST,
+	// because a key that growth has moved would look absent.
 	PartitionCount uint32 `protobuf:"varint,5,opt,name=partition_count,json=partitionCount,proto3,oneof"`
 }
 

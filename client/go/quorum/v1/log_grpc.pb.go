@@ -155,8 +155,8 @@ type LogServiceClient interface {
 	// every append that was acknowledged before the call, unless `stale_ok` is set.
 	//
 	// The first Get loads the partition's keys into the memory of a replica. If they do not fit
-	// `--table-memory`, each Get scans the partition instead. The bytes that it reads count against the
-	// read quota.
+	// `--table-memory`, each Get scans the partition instead. The bytes that it reads count against
+	// the read quota.
 	//
 	// Errors: those of Tail, WRONG_CLEANUP_POLICY (also if the log begins with a snapshot that an
 	// application has uploaded), SCAN_LIMIT_EXCEEDED and REQUEST_TIMED_OUT.
@@ -451,8 +451,8 @@ type LogServiceServer interface {
 	// every append that was acknowledged before the call, unless `stale_ok` is set.
 	//
 	// The first Get loads the partition's keys into the memory of a replica. If they do not fit
-	// `--table-memory`, each Get scans the partition instead. The bytes that it reads count against the
-	// read quota.
+	// `--table-memory`, each Get scans the partition instead. The bytes that it reads count against
+	// the read quota.
 	//
 	// Errors: those of Tail, WRONG_CLEANUP_POLICY (also if the log begins with a snapshot that an
 	// application has uploaded), SCAN_LIMIT_EXCEEDED and REQUEST_TIMED_OUT.
