@@ -29,8 +29,10 @@ PUBLIC = [f"@quorum//client:{name}"
 
 
 def bazel(verb, *words):
+    # Bazel must find the user's compiler, and none of the toolchain's programs.
+    environment = dict(os.environ, PATH=os.environ["QUORUM_SYSTEM_PATH"])
     return subprocess.run(
-        ["/usr/bin/bazel", verb, *words], env=dict(os.environ, PATH="/usr/bin:/bin"),
+        ["/usr/bin/bazel", verb, *words], env=environment,
         cwd=WORKSPACE, check=False, stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE, stderr=subprocess.PIPE, encoding="utf-8",
     )
