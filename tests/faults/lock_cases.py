@@ -57,12 +57,6 @@ def _behind(hook: Hook, *groups: Group) -> Iterator[None]:
         yield
 
 
-def _acquires(method: str, request: bytes) -> bool:
-    from quorum.v1.key_pb2 import TxnRequest
-
-    return method == "Txn" and TxnRequest.FromString(request).conditions[0].if_absent
-
-
 def _await_waiters(group: Group, count: int) -> None:
     group.wait(f"the leader has {count} waiters",
                lambda: group.cluster.metric(group.leader(0), WAITERS) == count)
@@ -121,14 +115,22 @@ def lock_with_released_clients(scene: Scene) -> None:
 
 @case()
 def lock_cancelled(scene: Scene) -> None:
-    """The attempt reaches the node after its caller has given up."""
+    """The caller gives up without the answer that grants it the lock. Only its nonce can release
+    that lock, which would otherwise stay for an hour."""
+    from quorum.v1.key_pb2 import LockRequest
+
     group, arrived = scene.group(1, LEASES), threading.Event()
 
     def delay(method: str, request: bytes, send_copy: Callable[[], None]) -> None:
-        if _acquires(method, request):
-            time.sleep(0.6)
+        if method != "Lock":
+            return
+        if LockRequest.FromString(request).release:
+            # On a busy machine, the release could overtake the copy.
+            arrived.wait(WAIT_SECONDS)
+        else:
             send_copy()
             arrived.set()
+            time.sleep(0.6)
 
     with _behind(delay, group):
         driver = group.start("kv", "impatient")
