@@ -46,6 +46,8 @@ type consumer struct {
 	failures    int
 	lastFailure *Error
 	pace        pace
+	// The start, the last lease, or the last warning that the member is blocked.
+	quietSince time.Time
 	// Whether any stream has brought a response.
 	worked      bool
 	resumeToken string
@@ -107,7 +109,7 @@ func (k *consumer) describe(input string, failure *Error) *Error {
 func (k *consumer) follow(ctx, life context.Context) *Error {
 	starting, release := k.client.limit(ctx)
 	defer release()
-	k.reopenAt = time.Now()
+	k.reopenAt, k.quietSince = time.Now(), time.Now()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for cancelled := ctx.Done(); ; {
@@ -230,6 +232,10 @@ func (k *consumer) closeFormer(kept int) {
 func (k *consumer) drop(failure *Error, loggedFailures int) {
 	k.pace.note(k.stream.route, failure)
 	k.client.logRetry(k.describe(k.topic, failure), loggedFailures)
+	if time.Since(k.quietSince) >= warningInterval {
+		k.quietSince = time.Now()
+		k.client.logger().Warn(blockedWarning, "cause", k.describe(k.topic, failure))
+	}
 	k.reopenAt = time.Now().Add(min(backoffAfter(k.failures, failure), k.timeout/20))
 	k.failures, k.lastFailure = k.failures+1, failure
 }
@@ -286,7 +292,7 @@ func (k *consumer) renew(lease *pb.ConsumeResponse_Lease, now time.Time) {
 		k.closeFormer(0)
 	}
 	end, hadLease := k.unanswered[i].sent.Add(lease.ValidFor.AsDuration()), !k.leaseEnd.IsZero()
-	k.unanswered, k.failures = k.unanswered[i+1:], 0
+	k.unanswered, k.failures, k.quietSince = k.unanswered[i+1:], 0, now
 	if end.After(now) && end.After(k.leaseEnd) {
 		if k.leaseEnd = end; !hadLease {
 			k.advanceAll()

@@ -320,6 +320,19 @@ func TestAStopDuringAnOutageEndsWithTheLease(t *testing.T) {
 	})
 }
 
+func TestAConsumerWithoutALeaseSaysThatItIsBlocked(t *testing.T) {
+	leasedTest(t, func(c *consuming, _ handlerCall) {
+		c.pass(30, true)
+		c.end(stopping)
+		time.Sleep(9 * time.Second)
+		c.expectWarnings(c.t, "is blocked", 0)
+		time.Sleep(6 * time.Second)
+		c.expectWarnings(c.t, "is blocked", 1, "consume in in group g")
+		time.Sleep(13 * time.Second)
+		c.expectWarnings(c.t, "is blocked", 1)
+	})
+}
+
 func TestWhatEndsAConsumer(t *testing.T) {
 	for want, end := range map[string]func(*consuming){
 		"ACCESS_DENIED":           func(c *consuming) { c.end(denied) },

@@ -10,6 +10,7 @@ const (
 	// An election takes a few quick attempts, and deserves no warning.
 	failuresBeforeWarning = 5
 	warningInterval       = 10 * time.Second
+	blockedWarning        = "quorum: a member is blocked, and keeps waiting"
 )
 
 func (c *Client) logger() *slog.Logger { return cmp.Or(c.ownLogger, slog.Default()) }

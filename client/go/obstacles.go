@@ -90,7 +90,7 @@ func (m *member) warnWhileBlocked(ctx context.Context) {
 			shown = lasting[i]
 			attributes = append(attributes, "partition", shown.at.String())
 		}
-		m.client.logger().Warn("quorum: a member is blocked, and keeps waiting", append(attributes,
+		m.client.logger().Warn(blockedWarning, append(attributes,
 			"for", time.Since(shown.since).Round(time.Second), "cause", shown.cause)...)
 		pause = warningInterval
 	}
