@@ -1,8 +1,9 @@
-"""Cases with a slow link. Each transfer must finish, and cross the link at most twice."""
+"""Cases with a slow link. Each transfer must finish, without crossing the link again and again."""
 
 import base64
 import os
 
+from consumers import Consumers
 from drivers import Driver
 from group import Group
 from network import SlowLink
@@ -11,6 +12,8 @@ from scene import Scene, case
 # The largest message, of 1 MiB, takes 17 s. That is longer than any wait for a heartbeat.
 SLOW_KBIT = 500
 BATCH_BYTES = 100_000
+# With its framing, this record just fits a batch of 1 MiB.
+RECORD_BYTES = (1 << 20) - 1024
 # Frames, probes and heartbeats.
 OVERHEAD_BYTES = 64 << 10
 
@@ -62,6 +65,18 @@ def slow_link(scene: Scene) -> None:
     group.check_reader(tail)
     for driver, link in (table, table_link), (tail, tail_link), (member, member_link):
         _check_bytes(scene, driver, link.down.bytes, batches * BATCH_BYTES)
+
+
+@case()
+def slow_link_of_consumers(scene: Scene) -> None:
+    """The probes wait behind the record, so each node looks silent in turn. The member must stay
+    with one of them. Each stream that it leaves first may carry the record once more."""
+    group = Consumers(scene, 1)
+    (offset,) = group.append(0, os.urandom(RECORD_BYTES))
+    member, _ = _start(scene, group.input, SLOW_KBIT, "consume")
+    group.wait("the record is handled", lambda: offset in group.handled(0))
+    group.check()
+    member.leave()
 
 
 @case(["go"])
