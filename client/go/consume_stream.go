@@ -36,6 +36,8 @@ type consumer struct {
 	// The newest stream. It has ended if reopenAt is set.
 	stream   *duplex[pb.ConsumeRequest, pb.ConsumeResponse]
 	reopenAt time.Time
+	// Gets a value when the pool finds its node silent.
+	nodeSilent chan struct{}
 	// Silent streams. They stay open until the next lease, because a close starts the member's grace.
 	former []*duplex[pb.ConsumeRequest, pb.ConsumeResponse]
 	// When it was opened, or has last brought a response.
@@ -114,8 +116,11 @@ func (k *consumer) follow(ctx, life context.Context) *Error {
 	defer timer.Stop()
 	for cancelled := ctx.Done(); ; {
 		var a arrival[pb.ConsumeRequest, pb.ConsumeResponse]
+		moves := false
 		select {
 		case a = <-k.streams.arrivals:
+		case <-k.nodeSilent:
+			moves = !k.pace.stays()
 		case <-k.results.filled:
 		case <-cancelled:
 			cancelled = nil
@@ -153,17 +158,19 @@ func (k *consumer) follow(ctx, life context.Context) *Error {
 		case !k.worked && starting.Err() != nil && ctx.Err() == nil:
 			return interrupted(starting, k.lastFailure)
 		}
-		timer.Reset(time.Until(k.act(life, now)))
+		timer.Reset(time.Until(k.act(life, now, moves)))
 	}
 }
 
-// act does what is due, and returns the time of its next call.
-func (k *consumer) act(life context.Context, now time.Time) (next time.Time) {
-	if k.reopenAt.IsZero() && !now.Before(k.silentAt()) {
-		if k.heard {
+// act does what is due, and returns the time of its next call. A move leaves a silent node.
+func (k *consumer) act(life context.Context, now time.Time, moves bool) (next time.Time) {
+	if k.reopenAt.IsZero() && (moves || !now.Before(k.silentAt())) {
+		silence := &Error{Code: codes.Unavailable, Message: errLate.Error()}
+		if moves {
+			k.pace.moves, silence.Message = k.pace.moves+1, errSilent.Error()
+		} else if k.heard {
 			k.pace.expiries++
 		}
-		silence := &Error{Code: codes.Unavailable, Message: errLate.Error()}
 		k.former = append(k.former, k.stream)
 		if k.resumeToken == "" {
 			// Its node could still join as another instance.
@@ -211,8 +218,8 @@ func (k *consumer) request() *pb.ConsumeRequest {
 
 // open replaces the outgoing request, because the grants have all its answers.
 func (k *consumer) open(life context.Context, now time.Time) {
-	w := k.stream.elsewhere()
-	w.pace = k.pace
+	w, silences := k.stream.elsewhere(), newMailbox[struct{}]()
+	w.onSilent, k.nodeSilent = func() { silences.post(struct{}{}) }, silences.filled
 	k.stream, k.reopenAt, k.heardAt = k.streams.open(life, w), time.Time{}, now
 	k.heard, k.leased, k.unanswered, k.heartbeat.sent = false, false, nil, time.Time{}
 	k.outgoing = k.opening()

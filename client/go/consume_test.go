@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -248,6 +249,43 @@ func TestANewStreamRepeatsAllAnswers(t *testing.T) {
 			failed {ack: "a" message: "bad \uFFFD"}`)
 		c.end(nil)
 		expectEqual(c.t, <-c.result, nil)
+	})
+}
+
+func TestAConsumerLeavesTwoNodesThatIgnoreProbesAndKeepsTheirStreams(t *testing.T) {
+	clusterTest(t, func(t *testing.T, c *fakeCluster) {
+		client := c.connect("node1:1,node2:1,node3:1")
+		inBackground(func() error {
+			return client.Consume(t.Context(), "in", "g", nil,
+				func(context.Context, Batch) error { return nil })
+		})
+		lease := func(p *consumePuppet) {
+			for synctest.Wait(); len(p.requests) > 0; {
+				if number := (<-p.requests).Number; number > 0 {
+					p.say(`resume_token: "r" ` + leaseFor(number))
+					return
+				}
+			}
+		}
+		stream := <-c.consumes
+		lease(stream)
+		// Two moves, none for the third silence, and one again after a prompt stream.
+		for i, moves := range []bool{true, true, false, true} {
+			if i == 3 {
+				time.Sleep(consumeHeartbeatMax)
+				lease(stream)
+			}
+			old, began := stream, time.Now()
+			node := c.node(int32(must(strconv.Atoi(old.node))))
+			node.delay.Store(int64(time.Hour))
+			stream = <-c.consumes
+			expectEqual(t, time.Since(began) < consumeSilenceMax, moves)
+			expectEqual(t, stream.node != old.node, true)
+			expectEqual(t, old.closed(), false)
+			lease(stream)
+			expectEqual(t, old.closed(), true)
+			node.delay.Store(0)
+		}
 	})
 }
 

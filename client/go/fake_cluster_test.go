@@ -24,11 +24,12 @@ import (
 
 // fakeCluster has the nodes 1 to 3 at "nodeN:1". Node 1 leads.
 type fakeCluster struct {
-	t      *testing.T
-	leader atomic.Int32
-	nodes  sync.Map
-	leads  chan *leadPuppet
-	manys  chan *manyPuppet
+	t        *testing.T
+	leader   atomic.Int32
+	nodes    sync.Map
+	leads    chan *leadPuppet
+	manys    chan *manyPuppet
+	consumes chan *consumePuppet
 	// Each call except the probes, as "NODE METHOD".
 	calls  seen
 	probes atomic.Int32
@@ -72,7 +73,8 @@ var ours = describing("c", 5, "a", "b", "c")
 
 func clusterTest(t *testing.T, test func(*testing.T, *fakeCluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &fakeCluster{t: t, leads: make(chan *leadPuppet, 99), manys: make(chan *manyPuppet, 99)}
+		c := &fakeCluster{t: t, leads: make(chan *leadPuppet, 99), manys: make(chan *manyPuppet, 99),
+			consumes: make(chan *consumePuppet, 99)}
 		c.leader.Store(1)
 		for id := range int32(3) {
 			c.start(id+1, ours)
@@ -123,6 +125,9 @@ func (n *fakeNode) log(name string) *scriptedLog {
 	}
 	log.many = func(stream pb.LogService_TailManyServer) error {
 		return (&manyPuppet{t: c.t, node: name, stream: stream}).serve(c.manys)
+	}
+	log.consume = func(stream pb.LogService_ConsumeServer) error {
+		return (&consumePuppet{t: c.t, node: name, stream: stream}).serve(c.consumes)
 	}
 	log.batch = func(ctx context.Context, r *pb.AppendBatchRequest) (*pb.AppendBatchResponse, error) {
 		c.calls.add(name, "append")
