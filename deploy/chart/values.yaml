@@ -14,6 +14,9 @@ profile: production
 #   limits fsyncs. If you go to or from zones, first set halved, and wait until that upgrade has
 #   replaced all pods. The chart refuses to skip that step, but cannot check that under Argo CD or
 #   `helm rollback`.
+# A node's --rack comes from its pod's label topology.kubernetes.io/zone, or with regions from
+# topology.kubernetes.io/region. Pods get these labels from the admission plugin PodTopologyLabels,
+# which is on by default from Kubernetes 1.35.
 tuning: default
 
 # default: a pod stays ready without its peers, so that a lone survivor serves stale reads.
@@ -35,8 +38,13 @@ service:
   # always: both do, so some connections to NAME-any fail while a pod is down.
   # never: neither does, so both can be empty while a majority runs.
   unreadyPods: auto
-  # Declares their port as TCP instead of HTTP/2. A service mesh always needs this, because Istio
-  # forbids two protocols on one port of a pod. TLS implies it.
+  # Declares their port as TCP instead of HTTP/2. TLS implies it. A service mesh always needs this.
+  # Nodes and libraries dial pod IPs, for which Istio uses mTLS only on TCP ports. Istio also
+  # forbids two protocols on one port of a pod:
+  # https://istio.io/latest/docs/reference/config/analysis/ist0116/
+  # Tell a gateway in its own configuration to use HTTP/2. Use native sidecars, because the init
+  # container needs the network, and Jobs must end. Turn off the mesh's retries
+  # (docs/client-contract.md, "Proxies that retry").
   tcp: false
 
 # auto: pod 1 bootstraps a new cluster only if its volume is empty, no peer has ever joined one,
@@ -58,6 +66,8 @@ mark:
 # that word. Never change it, because the claims are named after it. It may have 40 characters.
 fullnameOverride: ""
 # Default: NAME. Never change it, because a node rejects another cluster's volume.
+# If the Secret NAME-tls is left from a cluster with another id, the nodes exit with "has no name of
+# --peer-names". Set that id to resume the cluster, or install under another name.
 clusterId: ""
 # The DNS suffix of this Kubernetes cluster, for certificates and clientNamespaces.
 clusterDomain: cluster.local
@@ -143,7 +153,8 @@ networkPolicy:
   #   - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
   monitoring: []
 
-# The first two need the Prometheus operator.
+# The first two need the Prometheus operator. Without it, the alerts need a separate job with
+# "quorum" in its name. Pod annotations expose port 7201 once networkPolicy.monitoring is set.
 monitoring:
   podMonitor: false
   # A PrometheusRule with this cluster's alerts. It needs the PodMonitor. The alert
@@ -161,6 +172,9 @@ tls:
   # ten years, and the ConfigMap NAME-ca for clients. It keeps those that exist, and both outlive the
   # release. The CA's key is discarded, so clients use tokens.
   # false: no TLS, so anyone who reaches a pod has full access.
+  # A cluster of one node cannot undo an accidental upgrade to TLS, because its node then refuses to
+  # start without TLS. Leave this true there, and set tls.mode=peers,tls.access=audit to serve its
+  # plaintext clients again.
   generate: true
   # A Job from the CronJob NAME-rotate replaces the generated certificate and its CA in three steps,
   # with this pause between them. The kubelet needs up to two minutes to update a pod's files.
@@ -169,6 +183,8 @@ tls:
   secretName: ""
   # Has cert-manager create and renew a CA and the Secret NAME-tls in this namespace. The CA lasts ten
   # years, and the Certificate 90 days. The Deployment NAME-ca keeps the ConfigMap NAME-ca current.
+  # For another issuer, copy the last Certificate in templates/certificates.yaml, set secretName
+  # instead, and list this namespace in clientNamespaces.
   certManager: false
   # The first administrators, such as cn:admin. Applied only at bootstrap.
   # `kubectl exec NAME-1 -- quorumctl access grant` works without one.
@@ -216,13 +232,15 @@ jobResources:
 extraFlags: []
 # Extra environment variables for the node container.
 extraEnv: []
-# Extra volumes for node pods, and their mounts in the node container.
+# Extra volumes for node pods, and their mounts in the node container. For a public certificate on
+# the client port, mount it here, and add --client-tls-dir=PATH to extraFlags.
 extraVolumes: []
 extraVolumeMounts: []
 
 # For all objects and pods.
 commonLabels: {}
-# For node pods.
+# For node pods. A pod's containers share a PID namespace, because PID 1 would miss an early
+# SIGTERM. An injected sidecar with the same user can therefore read the node's files through /proc.
 podLabels: {}
 podAnnotations: {}
 # Default: set by the profile. With any affinity, separate machines are only preferred, unless you
