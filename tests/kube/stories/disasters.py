@@ -43,10 +43,14 @@ def lose_everything(story: Story, load: Load, saved: int) -> None:
     with story.step("pods that wait end on SIGTERM"):
         # Kubernetes would kill them only after ten minutes, which outlasts this wait.
         nodes.delete(1, 2)
-    with story.step("begin again: an old reader is refused"):
+    with story.step("begin again: the Job makes the topics once more"):
         space.follow("Begin again after all volumes are lost")
-        nodes.ctl("topic create orders")
         nodes.await_whole(3)
+        expect("orders" not in nodes.ctl("topic list"), "a topic exists before the Job has run")
+        space.follow("Rerun the Jobs")
+        expect("orders" in nodes.ctl("topic list"), "the Job has not made the topic")
+        nodes.await_whole(3)
+    with story.step("an old reader is refused"):
         space.refused(f"kubectl exec client -- quorumctl tail orders:0 --until-end --id={topic_id}",
                       str(topic_id))
     with story.step("restore"):
