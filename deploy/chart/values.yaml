@@ -50,7 +50,7 @@ service:
 # auto: pod 1 bootstraps a new cluster only if its volume is empty, no peer has ever joined one,
 #   and the ConfigMap NAME-founded is absent.
 # never: empty volumes only join. Set this after the first start, because it is the only guard that
-#   survives a deleted namespace.
+#   survives a deleted namespace. A new release then needs --set founding=auto for its install.
 founding: auto
 
 # The mark is the ConfigMap NAME-founded, which pod 1 creates at bootstrap. It prevents a second,
@@ -132,10 +132,13 @@ backup:
   activeDeadlineSeconds: 0
   size: 50Gi
   className: ""
-  # An existing claim to use instead of NAME-backups.
+  # An existing claim to use instead of NAME-backups. It must be in the release's namespace. Only
+  # one machine can mount NAME-backups at a time, so another release's backups may wait meanwhile.
   existingClaim: ""
   # Suspends the CronJob, and starts the pod NAME-restore, which mounts the backups at /backups.
   # `topics` and `grants` wait meanwhile, so that a new cluster takes no write before its restore.
+  # Its /tmp is read-only, so a tar stream needs --temp-dir=/backups. quorumctl cannot stream a
+  # backup that is already on the claim. To copy those, mount the claim in a pod that has tar.
   restorePod: false
 
 # Stops all nodes, and starts the pods NAME-recovery-N, which only mount their volumes.

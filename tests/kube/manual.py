@@ -11,6 +11,9 @@ import yaml
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = (ROOT / "deploy/README.md").read_text()
 CONNECT = "Connect a pod with its service account"
+ANEW = "Restore into a new release"
+# The release that this section installs.
+NEW_RELEASE = "quorum-new"
 # The values of a cluster without TLS.
 PLAIN = {"tls": {"generate": False}}
 # The values of nodes that reserve little. Two cores cannot hold the profiles of all stories.

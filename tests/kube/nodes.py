@@ -29,6 +29,13 @@ class Nodes:
     def ctl(self, words: str) -> str:
         return self.space.run(f"kubectl exec {self.name}-1 -c quorumd -- quorumctl {words}")
 
+    def stored(self) -> list[str]:
+        """The records of the load, for a cluster that the load's client does not know."""
+        return self.ctl("read orders:0 --linearizable -o raw --timeout=2m").splitlines()
+
+    def topic_id(self) -> str:
+        return str(json.loads(self.ctl("topic describe orders -o json"))["topicId"])
+
     def status(self) -> Any:
         """None if pod 1 cannot tell."""
         done = self.space.attempt(

@@ -40,7 +40,7 @@ metadata: {name: local, annotations: {storageclass.kubernetes.io/is-default-clas
 provisioner: kubernetes.io/no-provisioner
 volumeBindingMode: WaitForFirstConsumer
 END
-  for number in {01..99}; do
+  for number in {001..120}; do
     mkdir -p "${state}/volumes/${number}"
     cat <<END
 ---

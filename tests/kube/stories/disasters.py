@@ -1,11 +1,10 @@
 """Events that stop a whole cluster. It must come back with its records, or wait and say why."""
 
-import json
-
 import history
 import manual
 from load import Load
 from namespace import expect
+from nodes import Nodes
 from story import Story
 
 
@@ -27,14 +26,22 @@ def tell(story: Story) -> None:
     with story.step("back up"):
         saved = len(load.values)
         space.follow("Back up")
+    with story.step("stream a backup out of Kubernetes"):
+        space.follow("Back up", 1)
     with story.step("check the whole history"):
         story.finish_load()
     lose_everything(story, load, saved)
+    with story.step("restore the stream into a new release"):
+        (file,) = space.folder.glob("quorum-*.tar")
+        space.write_values(manual.example_values() | manual.PLAIN | manual.LITTLE)
+        space.follow(manual.ANEW, 1, file=file.name)
+        fault = history.first_fault(Nodes(space, manual.NEW_RELEASE).stored(), saved)
+        expect(fault is None, f"in the new release's log, {fault}")
 
 
 def lose_everything(story: Story, load: Load, saved: int) -> None:
     space, nodes = story.space, story.nodes
-    topic_id = json.loads(nodes.ctl("topic describe orders -o json"))["topicId"]
+    topic_id = nodes.topic_id()
     with story.step("lose all volumes: the pods wait, and say why"):
         nodes.lose_volumes(1, 2, 3)
         space.await_log("quorum-1", "has existed")
@@ -52,7 +59,7 @@ def lose_everything(story: Story, load: Load, saved: int) -> None:
         nodes.await_whole(3)
     with story.step("an old reader is refused"):
         space.refused(f"kubectl exec client -- quorumctl tail orders:0 --until-end --id={topic_id}",
-                      str(topic_id))
+                      topic_id)
     with story.step("restore"):
         space.follow("Restore")
         fault = history.first_fault(load.stored(), saved)

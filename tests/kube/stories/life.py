@@ -9,6 +9,7 @@ import history
 import manual
 from load import Load
 from namespace import Namespace, expect, wait_until
+from nodes import Nodes
 from stories import keys, routine
 from story import Story
 
@@ -66,13 +67,16 @@ def enter_client(space: Namespace) -> str:
     return f"env -i {variables} {shutil.which('nsenter')} --target {pid} --mount --net quorumctl"
 
 
-def start_new_client(space: Namespace) -> None:
+def start_new_client(space: Namespace, release: str = "quorum") -> None:
     """A new pod, with a new token and the current CA, must be able to append."""
-    space.run("""sed '/^kind: Pod/,$s/^  name: client/  name: new/' deploy/client-pod.yaml |
-                   kubectl apply -n shop -f -
+    pod = (space.folder / "deploy/client-pod.yaml").read_text()
+    # The manual says that a release's name changes only these three settings.
+    for setting in ('"{}:7101"', "name: {}-ca", "audience: {},"):
+        pod = pod.replace(setting.format("quorum"), setting.format(release))
+    space.run("""sed '/^kind: Pod/,$s/^  name: client/  name: new/' | kubectl apply -n shop -f -
                  kubectl wait -n shop --for=condition=Ready pod/new --timeout=4m
                  kubectl exec -n shop new -- quorumctl append orders:1 new --timeout=2m
-                 kubectl delete -n shop pod new --now""")
+                 kubectl delete -n shop pod new --now""", pod)
 
 
 def change_nodes(story: Story) -> None:
@@ -152,33 +156,31 @@ def replace_certificate(story: Story) -> None:
 
 
 def restore(story: Story) -> None:
-    space, nodes, load = story.space, story.nodes, story.load
-    assert load
+    space, old, new = story.space, story.nodes, Nodes(story.space, manual.NEW_RELEASE)
     with story.step("check the whole history"):
         written = story.finish_load()
     with story.step("the schedule makes a backup"):
         space.run(f"{INSTALL} --force-conflicts --set 'backup.schedule=* * * * *'")
         wait_until("a backup is complete",
                    lambda: "lastSuccessfulTime" in space.get("cronjob quorum-backup")["status"])
-    with story.step("restore it into a new release"):
-        space.follow("Uninstall")
-        space.run("""kubectl delete job,pod --all
-                     kubectl delete persistentvolumeclaim data-quorum-{1..5}
-                     kubectl delete secret/quorum-tls configmap/quorum-{ca,founded,granted}""")
-        space.write_values(values(grants=[]))
-        space.run(f"{INSTALL} --set backup.restorePod=true")
-        nodes.await_whole(3)
-        expect("orders" not in nodes.ctl("topic list"), "a topic exists before the restore")
-        printed = space.follow("Restore")
+    with story.step("restore it into a release of another name"):
+        before = old.uids(), old.topic_id()
+        # Without grants in the values, the client has only the restored ones.
+        space.write_values(values(grants=[], founding="never"))
+        printed = space.follow(manual.ANEW)
         expect("done: access grant cn:by-hand" in printed, f"the restore prints:\n{printed}")
-        start_new_client(space)
-        wait_until("the old pod has the new CA",
-                   lambda: space.attempt(f"{CLIENT} access whoami --timeout=5s").returncode == 0)
-        fault = history.first_fault(load.stored(), written)
+        new.await_whole(3)
+        fault = history.first_fault(new.stored(), written)
         expect(fault is None, f"in the restored log, {fault}")
+        expect((old.uids(), old.topic_id()) == before, "the old release has changed")
+    with story.step("a client of the new release appends"):
+        read = "read orders:1 --linearizable -o raw --timeout=2m"
+        records = new.ctl(read).split()
+        start_new_client(space, new.name)
+        expect(new.ctl(read).split() == [*records, "new"], "the new release lacks the record")
     with story.step("the last grant leaves the values"):
         for grants in (values()["grants"], []):
-            space.write_values(values(grants=grants))
-            space.run(INSTALL)
-        listed = nodes.ctl("access list")
+            space.write_values(values(grants=grants, founding="never"))
+            space.run(INSTALL.replace("quorum", new.name))
+        listed = new.ctl("access list")
         expect("shop" not in listed and "cn:by-hand" in listed, f"the grants are:\n{listed}")
