@@ -27,13 +27,18 @@ def values(**changes: Any) -> dict[str, Any]:
 
 def tell(story: Story) -> None:
     space, nodes = story.space, story.nodes
-    story.await_turn()
-    with story.step("two commands, and a pod of another namespace appends"):
+    with story.step("free the name of a release whose namespace is gone"):
         space.run("kubectl create namespace shop")
         space.write_values(values())
+        free_name(space)
+    story.await_turn()
+    with story.step("two commands, and a pod of another namespace appends"):
         space.follow(manual.CONNECT)
         nodes.await_whole(3)
         story.load = Load(space, enter_client(space))
+    with story.step("the same cleanup spares a release that exists"):
+        space.follow("Uninstall", 1)
+        space.run("kubectl get -n shop service/quorum role/quorum-ca rolebinding/quorum-ca")
     with story.step("each name of the Service is in the certificate"):
         for name in ("quorum", "quorum.life", "quorum.life.svc", "quorum.life.svc.cluster.local"):
             space.run(f"{CLIENT} --bootstrap={name}:7101 --tls-server-name={name} access whoami")
@@ -56,6 +61,15 @@ def tell(story: Story) -> None:
     with story.step("replace the certificate and its CA"):
         replace_certificate(story)
     restore(story)
+
+
+def free_name(space: Namespace) -> None:
+    # No machine has this label, so no pod starts, and the namespace ends quickly.
+    space.run("""helm install quorum deploy/chart -f values.yaml -n gone --create-namespace \\
+                   --set nodeSelector.absent=label
+                 kubectl delete namespace gone""")
+    space.refused(INSTALL, "invalid ownership metadata")
+    space.follow("Uninstall", 1)
 
 
 def enter_client(space: Namespace) -> str:
