@@ -28,6 +28,8 @@ def tell(story: Story) -> None:
         space.follow("Back up")
     with story.step("stream a backup out of Kubernetes"):
         space.follow("Back up", 1)
+        # The last upgrade starts the Job of the topics, which must not outlast the old cluster.
+        space.run("kubectl wait --for=condition=Complete job --all --timeout=4m")
     with story.step("check the whole history"):
         story.finish_load()
     lose_everything(story, load, saved)
