@@ -69,7 +69,8 @@ fullnameOverride: ""
 # If the Secret NAME-tls is left from a cluster with another id, the nodes exit with "has no name of
 # --peer-names". Set that id to resume the cluster, or install under another name.
 clusterId: ""
-# The DNS suffix of this Kubernetes cluster, for certificates and clientNamespaces.
+# The DNS suffix of this Kubernetes cluster, for certificates and clientNamespaces. Nodes need DNS
+# only at the first start and after all pods stop at once, when a 30 s cache can cost a minute.
 clusterDomain: cluster.local
 
 image:
