@@ -94,9 +94,11 @@ class DuplexFlow : public CallFlow {
         usual);
   }
   void NoteCaughtUp() {
-    expiries_ = 0;
+    leaves_ = expiries_ = 0;
     EndTransfer();
   }
+  // The streams that were left before their idle timeout, since the last NoteCaughtUp.
+  int moves() const { return leaves_ - expiries_; }
 
   // A paused flow reads no message, and ignores the idle timeout.
   void SetPaused(bool paused) {
@@ -115,6 +117,7 @@ class DuplexFlow : public CallFlow {
   // Abandons the current stream, and fails over to another node.
   void Leave(Error why) override {
     if (stream_ == nullptr) return;
+    ++leaves_;
     abandoned_streams_.push_back(stream_);
     CloseAbandoned(kAbandonedMax);
     EndAttempt(std::move(why));
@@ -252,6 +255,7 @@ class DuplexFlow : public CallFlow {
   StreamPointer stream_;
   std::deque<StreamPointer> abandoned_streams_;
   EventLoop::TimerId watch_;
+  int leaves_ = 0;
   int expiries_ = 0;
   bool paused_ = false;
   bool stopped_ = false;

@@ -36,8 +36,8 @@ constexpr Duration kConsumeBeatMax = std::chrono::seconds(1);
 constexpr Duration kConsumeSilenceMax = std::chrono::seconds(3);
 // It counts until a node has told the group's lead.timeout.ms.
 constexpr Duration kAssumedGroupTimeout = std::chrono::seconds(10);
-// After so many streams have answered and then fallen silent, the next one is a transfer.
-constexpr int kConsumeSilentStreamsMax = 2;
+// After so many moves from a silent node, the next stream is a transfer.
+constexpr int kConsumeMovesMax = 2;
 constexpr uint32_t kConsumeCountMax = std::numeric_limits<int32_t>::max();
 
 v1::ConsumeRequest OpeningRequest(const std::string& topic, const std::string& group,
@@ -119,8 +119,6 @@ class ConsumeRun {
   EventLoop::TimerId beat_, first_answer_limit_;
   Duration timeout_ = kAssumedGroupTimeout;
   uint64_t last_number_ = 0;
-  // The streams that have answered and were then left, since the last one that was prompt.
-  int silent_streams_ = 0;
 
   // These describe the current stream. `sent_at_` has the numbers of one timeout without a lease.
   std::map<uint64_t, MonoTime> sent_at_;
@@ -193,7 +191,6 @@ void ConsumeRun::OnOpen() {
 }
 
 void ConsumeRun::OnRetry(const RetryNotice& notice) {
-  if (has_answered_ && flow_->has_abandoned()) ++silent_streams_;
   has_stream_ = has_answered_ = is_leased_ = false;
   sent_at_.clear();
   last_failure_ = notice.error;
@@ -217,10 +214,7 @@ void ConsumeRun::OnMessage(v1::ConsumeResponse& response) {
   const bool was_leased = is_leased_;
   const std::optional<MonoTime> lease_end =
       response.has_lease() ? OnLease(response.lease()) : std::nullopt;
-  if (was_leased && response.has_lease() && response.batches().empty()) {
-    silent_streams_ = 0;
-    flow_->NoteCaughtUp();
-  }
+  if (was_leased && response.has_lease() && response.batches().empty()) flow_->NoteCaughtUp();
   WatchSilence();
   for (const std::string& warning : response.warnings()) Warn(warning);
   for (const v1::ConsumeResponse::Problem& problem : response.problems()) {
@@ -289,10 +283,11 @@ void ConsumeRun::SendAnswers() {
 
 void ConsumeRun::WatchSilence() {
   const Duration limit = std::min(kConsumeSilenceMax, timeout_ / 3);
-  if (!has_answered_) return flow_->ExpectWithin(limit);
-  // On a slow link the probes wait behind a large batch, so each node looks silent in turn.
-  flow_->ExpectRecordsWithin(limit, BeatInterval(),
-                             /*behind=*/silent_streams_ >= kConsumeSilentStreamsMax);
+  // On a slow link, probes and even a first response wait behind a large batch. So each node looks
+  // silent in turn.
+  const bool behind = flow_->moves() >= kConsumeMovesMax;
+  if (!has_answered_ && !behind) return flow_->ExpectWithin(limit);
+  flow_->ExpectRecordsWithin(limit, BeatInterval(), behind);
 }
 
 void ConsumeRun::Beat() {
