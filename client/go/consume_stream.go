@@ -200,10 +200,12 @@ func (k *consumer) act(life context.Context, now time.Time, moves bool) (next ti
 }
 
 // silentAt is later after streams that have answered and then fallen silent, because a large batch
-// may need long on a slow link.
+// may need long on a slow link. After two moves, even a first response may wait behind one.
 func (k *consumer) silentAt() time.Time {
 	patience := min(k.timeout/3, consumeSilenceMax)
-	if k.heard {
+	if k.pace.stays() {
+		patience = transferTimeout
+	} else if k.heard {
 		patience = k.pace.limit(patience)
 	}
 	return k.heardAt.Add(patience)

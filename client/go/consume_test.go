@@ -280,6 +280,7 @@ func TestAConsumerLeavesTwoNodesThatIgnoreProbesAndKeepsTheirStreams(t *testing.
 			node.delay.Store(int64(time.Hour))
 			stream = <-c.consumes
 			expectEqual(t, time.Since(began) < consumeSilenceMax, moves)
+			expectEqual(t, time.Since(began) >= transferTimeout, !moves)
 			expectEqual(t, stream.node != old.node, true)
 			expectEqual(t, old.closed(), false)
 			lease(stream)
