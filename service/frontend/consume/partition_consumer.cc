@@ -248,7 +248,7 @@ size_t PartitionConsumer::UnansweredBytes() const {
 }
 
 bool PartitionConsumer::WantsBatch() const {
-  if (!feed_.has_value() || is_stopped_ || lacks_position_) return false;
+  if (!feed_.has_value() || is_stopped_) return false;
   // The node stores an ack even if its client crashes. So a large batch may travel during the
   // commit of the one before it, and two repeat only if that commit fails too.
   const bool overlaps = has_handled_ && !unstored_.has_value() && feed_->records() > 0 &&
