@@ -97,7 +97,7 @@ class ConsumeSession:
             if not self._has_sent_leave and not self._first.until_end:
                 raise Failure.lost("the stream ended too early")
         except Failure as failure:
-            if self._is_leased and (failure.is_late or failure.node_silent):
+            if failure.node_silent or (self._is_leased and failure.is_late):
                 self._patience.note_move()
             raise
         finally:
