@@ -1,6 +1,5 @@
 import com.google.protobuf.ByteString;
 import io.quorum.client.ConflictException;
-import io.quorum.client.RefusedException;
 import io.quorum.client.Shard;
 import io.quorum.client.Txn;
 import java.util.Map;
@@ -43,16 +42,8 @@ final class ReconcileOption {
     for (var row : rows.entrySet()) {
       String key = row.getKey().toStringUtf8();
       String[] words = row.getValue().toStringUtf8().split(" ", -1);
-      if (!key.endsWith("/db") || words[0].equals(words[1])) {
-        continue;
-      }
-      try {
+      if (key.endsWith("/db") && !words[0].equals(words[1])) {
         visit(shard, rows, key);
-      } catch (RefusedException e) {
-        if (!e.reason().equals("QUOTA_EXCEEDED")) {
-          throw e;
-        }
-        FaultDriver.say("refused", key, shard.token().offset());
       }
     }
   }

@@ -156,15 +156,14 @@ def _check_log(keys: Group, api: _Api, partition: int) -> None:
             assert int(writer) == newest, f"{where}, from a replaced owner"
 
 
-def _is_reconciled(keys: Group, partition: int, with_greedy: bool = False) -> bool:
+def _is_reconciled(keys: Group, partition: int) -> bool:
     rows = {one.key: one.value.split() for one in keys.log(partition)}
     return all(words[0] == words[1] == rows[key.removesuffix(b"db") + b"vm"][0]
-               for key, words in rows.items()
-               if key.endswith(b"/db") and (with_greedy or key != f"{GREEDY}/db".encode()))
+               for key, words in rows.items() if key.endswith(b"/db"))
 
 
-def _be_greedy(scene: Scene, keys: Group, api: _Api, owners: list[Driver]) -> None:
-    """One tenant reaches its limit, and its object becomes one whose owner is always refused."""
+def _be_greedy(scene: Scene, keys: Group, api: _Api) -> None:
+    """One tenant reaches its limit, which must stop neither its neighbours nor its owner."""
     api.greedy.overfill()
     tenant, neighbour = api.tenants[api.greedy_partition][:2]
     for node in keys.cluster.addresses:
@@ -172,9 +171,7 @@ def _be_greedy(scene: Scene, keys: Group, api: _Api, owners: list[Driver]) -> No
         scene.assertIn(f"{neighbour}/db", [one.key for one in listed])
     api.agents.check_isolation(tenant, neighbour, api.greedy_partition)
     api.stubs.call(1, "Put", WAIT_SECONDS, key=f"{GREEDY}/db", value="1 0 api")
-    keys.wait("a shard outlives a refusal", lambda: any(
-        len(refusals := owner.said("refused")) > 1 and refusals[-1] == refusals[-2]
-        for owner in owners))
+    keys.wait("the full tenant is reconciled", lambda: _is_reconciled(keys, api.greedy_partition))
 
 
 def _read_beside_lost_majority(scene: Scene, keys: Group, api: _Api, stubs: KeyStubs) -> None:
@@ -263,7 +260,7 @@ def control_plane(scene: Scene) -> None:
         api = _Api(keys, stubs, bare)
         keys.shared_by(*owners)
         audit.owned_by(*auditors)
-        _be_greedy(scene, keys, api, owners)
+        _be_greedy(scene, keys, api)
         with api.running():
             for owner, name in itertools.product(owners, ["/db", "/vm"]):
                 keys.wait(f"{owner.title} meets another's write of {name}", lambda: any(
@@ -271,10 +268,7 @@ def control_plane(scene: Scene) -> None:
             _make_faults(scene, audit, api, owners, auditors)
         for one in range(PARTITIONS):
             keys.wait(f"partition {one} is reconciled", lambda: _is_reconciled(keys, one))
-        scene.assertFalse(_is_reconciled(keys, api.greedy_partition, with_greedy=True))
         scene.assertLessEqual(api.greedy.repent(), 2 * TENANT_BYTES)
-    keys.wait("the greedy tenant is reconciled",
-              lambda: _is_reconciled(keys, api.greedy_partition, with_greedy=True))
     for owner in owners:
         owner.leave()
     for partition in range(PARTITIONS):
@@ -283,4 +277,3 @@ def control_plane(scene: Scene) -> None:
     for driver in keys.drivers:
         spurious = [key for (key,) in driver.said("conflict") if not key.endswith(("/db", "/vm"))]
         scene.assertEqual(spurious, [], f"{driver.title} has a conflict on its own keys")
-        scene.assertLessEqual({key for key, _ in driver.said("refused")}, {f"{GREEDY}/db"})

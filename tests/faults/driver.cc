@@ -156,10 +156,7 @@ std::optional<Error> Reconcile(Shard& shard) {
   const TableState copy = shard.table();
   for (const auto& [key, row] : copy.rows) {
     if (!absl::EndsWith(key, "/db") || WordOf(row.value, 0) == WordOf(row.value, 1)) continue;
-    const std::optional<Error> error = Visit(shard, copy, key);
-    if (!error.has_value()) continue;
-    if (error->reason != v1::ERROR_REASON_QUOTA_EXCEEDED) return error;
-    Print(stdout, "refused ", key, " ", shard.grant().token.value());
+    if (std::optional<Error> error = Visit(shard, copy, key)) return error;
   }
   return std::nullopt;
 }

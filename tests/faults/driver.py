@@ -52,8 +52,7 @@ Options:
                         child `TENANT/vm` with the copy. It writes `SPEC SPEC TOKEN` to the key, and
                         `SPEC SECOND TOKEN` to the child, which keeps its second word. After a
                         conflict, the step prints `conflict KEY` with the key that has changed in
-                        the table. After QUOTA_EXCEEDED, it prints `refused TENANT/db TOKEN`. In
-                        both cases it goes on.
+                        the table, and goes on.
   panic                 The table's change callback panics with the text `a bug` at the key `panic`.
                         Go only: Python's shard has no callback.
   oversized             Each step first sends 2 MiB at the key `big`, and never looks at the
@@ -251,12 +250,7 @@ async def visit(shard: aio.Shard, rows: dict[bytes, bytes], key: bytes) -> None:
 async def reconcile(shard: aio.Shard) -> None:
     for key, value in (rows := dict(shard.table.items())).items():
         if key.endswith(b"/db") and (words := value.split())[0] != words[1]:
-            try:
-                await visit(shard, rows, key)
-            except RefusedError as error:
-                if error.reason != "QUOTA_EXCEEDED":
-                    raise
-                say("refused", key.decode(), shard.token)
+            await visit(shard, rows, key)
 
 
 async def step(shard: aio.Shard) -> None:

@@ -113,9 +113,7 @@ func reconcile(ctx context.Context, shard *quorum.Shard) error {
 		if !strings.HasSuffix(key, "/db") || words[0] == words[1] {
 			continue
 		}
-		if err := visit(ctx, shard, rows, key); quorum.Reason(err) == "QUOTA_EXCEEDED" {
-			say("refused", key, shard.Token().Offset)
-		} else if err != nil {
+		if err := visit(ctx, shard, rows, key); err != nil {
 			return err
 		}
 	}
