@@ -282,7 +282,8 @@ final class FaultDriver {
         return;
       }
     }
-    Producer producer = client.producer(topic);
+    // Without a scope, a failed send would also fail the client's close.
+    Producer producer = client.producer(topic).scope();
     var window = new Semaphore(option("window", 1));
     for (int i = 1; !inputEnded.isDone(); i++) {
       var records = List.of(NewRecord.ofValue(padded(name + " " + i)));
