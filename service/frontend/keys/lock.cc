@@ -79,6 +79,15 @@ bool ProvesLoss(const grpc::Status& status) {
          HasReason(error, v1::ERROR_REASON_UNKNOWN_TOPIC_OR_PARTITION);
 }
 
+// A repeat of the inner write could not settle its outcome, but one of the Lock reads the key.
+grpc::Status AsRepeatable(const grpc::Status& status) {
+  if (status.ok() || !MetadataText(RpcStatusOf(status), "final").has_value()) return status;
+  return CallError(v1::ERROR_REASON_COMMIT_UNKNOWN,
+                   "a write of the lock's key got no answer: repeat the call")
+      .WithCode(grpc::StatusCode::UNAVAILABLE)
+      .ToGrpc();
+}
+
 // The value that has made a condition fail; empty if the error does not show one.
 std::string ValueFoundBy(const grpc::Status& conflict) {
   const google::rpc::Status error = RpcStatusOf(conflict);
@@ -109,7 +118,7 @@ class LockStep {
       call_.response->set_ticket(
           FormatNumbers(kind_, {ticket_.mark, ticket_.draw > 0 ? 0 : waited.count(), ticket_.draw,
                                 ticket_.topic_id, ticket_.leader_epoch, ticket_.offset}));
-      call_.Finish(status);
+      call_.Finish(AsRepeatable(status));
     });
   }
 

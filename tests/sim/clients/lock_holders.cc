@@ -63,6 +63,9 @@ void LockHolders::OnAnswer(Holder* holder, WorldTime sent_at, const grpc::Status
   if (HasReason(error, v1::ERROR_REASON_INVALID_REQUEST)) {
     world_.failure.Report("lock", "a valid request is refused: ", status.error_message());
   }
+  if (MetadataText(error, "final").has_value()) {
+    world_.failure.Report("lock", "an error forbids the retry: ", status.error_message());
+  }
   const bool is_over = holder->token.has_value() && world_.queue.now() >= holder->acts_until;
   if (is_over || holder->request.release() || response.lost() ||
       HasReason(error, v1::ERROR_REASON_CONDITION_FAILED)) {
