@@ -73,6 +73,9 @@ def lock_absent_waiters(scene: Scene) -> None:
         _await_waiters(group, count)
     frozen.freeze()
     dead.kill()
+    # A call that is still open could acquire. It waits for 2 s at most.
+    time.sleep(2)
+    _await_waiters(group, 1)
     holder.tell("unlock")
     group.wait("the third waiter has the lock", lambda: last.said("locked"))
     frozen.thaw()
