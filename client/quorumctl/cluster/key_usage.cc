@@ -236,12 +236,15 @@ bool IsCompactedTopic(const Topic& topic) {
 
 std::string KeyUsageLine(const KeyUsage& usage) {
   const v1::TopicKeyUsage::Partition total = usage.Total();
+  const bool hides_tenants =
+      usage.tenant_limit > 0 && total.key_count() > 0 && usage.LargestTenants().empty();
   return text::Escaped(absl::StrCat(
       "keys of ", usage.topic, ": ", total.key_count(), " in ", usage.partitions.size(),
       usage.partitions.size() == 1 ? " loaded partition, " : " loaded partitions, ",
       RoughSize(static_cast<double>(total.size_bytes())), ", leases ", total.lease_count(),
       ", watchers ", usage.watchers, "; nearest limit: ",
-      usage.TenantRatio() > usage.Ratio() ? usage.TenantLimitText() : usage.LimitText()));
+      usage.TenantRatio() > usage.Ratio() ? usage.TenantLimitText() : usage.LimitText(),
+      hides_tenants ? ", apart from tenant.bytes, whose use is hidden from you" : ""));
 }
 
 Json KeyUsageJson(const KeyUsage& usage) {

@@ -122,7 +122,8 @@ class TenantTest(QuorumctlCase):
     def test_only_readers_and_observers_see_the_names_of_tenants(self):
         cluster = self.enterContext(SecureCluster(QUORUMD, str(self.folder / "names"), 1))
         cluster.start()
-        cluster.create_topic("shared", 1, 1, KEYS)
+        cluster.create_topic("shared", 1, 1,
+                             KEYS | {"key.partitioner": "prefix", "tenant.bytes": "4096"})
         keys = Keys(self.enterContext(cluster.channel(1)), "shared", 1)
         keys.put("acme/db", "1")
         keys.map()
@@ -132,10 +133,13 @@ class TenantTest(QuorumctlCase):
             grant("cn:tenant", "read", "shared/bolt/*")])
         for name, shown in (("reader", [b"acme"]), ("observer", [b"acme"]), ("writer", []),
                             ("tenant", [])):
-            with cluster.channel(1, cluster.authority.issue(name)) as channel:
+            with cluster.channel(1, folder := cluster.authority.issue(name)) as channel:
                 usage = must(channel, "DescribeTopic", name="shared", with_keys=True).keys
             (table,) = usage.partitions
             self.assertEqual([tenant.name for tenant in table.largest_tenants], shown, name)
+            described = self.ctl(f"topic describe shared --bootstrap={cluster.addresses[1]} "
+                                 f"--tls-dir={folder}").stdout
+            self.assertEqual("whose use is hidden" in described, not shown, described)
 
 
 if __name__ == "__main__":
