@@ -32,7 +32,7 @@ void SnapshotOracle::CheckFoldOffer(PartitionId partition, const ReplicaLog& log
   const Adoption adopted = std::prev(after)->second.adopted;
   const ImageId& image = adopted.image;
   const auto [left, age_ms] = DepthOf(partition, log, end, wall_ms);
-  const uint64_t below = DepthOf(partition, log, adopted.start, wall_ms).first - left;
+  const uint64_t whole = DepthOf(partition, log, adopted.start, wall_ms).first;
   const auto loss = losses_.find(partition);
   const char* wrong = nullptr;
   for (const auto& [policy, replaced_at] : settings_[partition.topic]) {
@@ -40,9 +40,16 @@ void SnapshotOracle::CheckFoldOffer(PartitionId partition, const ReplicaLog& log
       if (end == offset + 1) return;
       continue;
     }
-    const bool is_old =
-        !log.HasData(image.end, end) || left >= std::max(policy.history_bytes, 3 * image.size) ||
-        age_ms >= std::min(policy.history_ms, policy.compaction_lag_ms.value_or(INT64_MAX) / 4);
+    const int64_t kept_ms =
+        std::min(policy.history_ms, policy.compaction_lag_ms.value_or(INT64_MAX) / 4);
+    const bool is_old = !log.HasData(image.end, end) || age_ms >= kept_ms ||
+                        left >= std::max(policy.history_bytes, 3 * image.size);
+    // A late clock reading can move the limit back after the fold was queued.
+    uint64_t below = whole - left;
+    for (auto later = points.upper_bound(end); later != points.end(); ++later) {
+      const auto [rest, later_age_ms] = DepthOf(partition, log, later->first, wall_ms);
+      if (later_age_ms >= kept_ms) below = whole - rest;
+    }
     const bool is_due = image.size + below >= std::min<uint64_t>(policy.segment_bytes, 64 << 10) ||
                         IsPossible(HistoryLoss::kErasure, policy) ||
                         IsPossible(HistoryLoss::kDisk, policy) ||
