@@ -156,7 +156,7 @@ constexpr KnownPlant kKnownPlants[] = {
     {"EvictedStampCountsAsNew", kFirstKeySeed + 98},
     {"RetryTakesNewPosition", kFirstKeySeed + 345},
     {"HistoryLimitIsIgnored", kFirstKeySeed + 7},
-    {"HistoryCountsForFold", kFirstKeySeed + 1},
+    {"HistoryCountsForFold", kFirstKeySeed + 7},
     {"SearchNeedsOlderBatch", kFirstKeySeed + 61},
     {"FoldIsOfferedAtImageEnd", kFirstKeySeed + 137},
     {"HistoryPassesReset", kFirstKeySeed + 17},
