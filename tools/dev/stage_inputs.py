@@ -29,7 +29,7 @@ _PARTS = {name: re.compile(pattern) for name, pattern in {
     "linters": r"(ruff\.toml|\.clang-format|\.clang-tidy|tools/dev/eslint\.config\.cjs)$",
 }.items()}
 _SUITE = re.compile(r"tests/(?:integration/)?+([^/]+)/")
-_SHARED_SUITES = ("conformance", "harness", "main", "vectors")
+_SHARED_SUITES = ("base", "conformance", "harness", "main", "vectors")
 # Matches line comments, and keeps each token in which // or a quote has no such meaning.
 _CPP_TOKEN = re.compile(rb"""
     ^[ ]*//.*\n | [ ]*//.*
