@@ -9,8 +9,8 @@
 //      value is dropped, and its Get runs once more when the earlier ones have made room.
 //   4. Unread results take at most half of the readers' memory, so they cannot starve single calls.
 //      Open batches have memory of their own, so slow readers cannot starve small operations.
-//   5. When either memory runs out, the batches whose clients have not read for a second are
-//      cancelled.
+//   5. When either memory runs out, each batch whose client has not taken its message within a
+//      second is cancelled.
 //
 // Thread: the call's poller.
 
