@@ -38,6 +38,7 @@ class ConsumeSession:
         self._first = first
         # Only the first lease has a time limit.
         self._attempts = Attempts(Kind.READ, timeout)
+        self._was_leased = False
         # The group's `lead.timeout.ms`, in seconds.
         self.timeout = _TIMEOUT_SECONDS
         # The reason why the member gets no lease now.
@@ -97,7 +98,8 @@ class ConsumeSession:
             if not self._has_sent_leave and not self._first.until_end:
                 raise Failure.lost("the stream ended too early")
         except Failure as failure:
-            if failure.node_silent or (self._is_leased and failure.is_late):
+            # Until the first lease, the caller's timeout must end each wait.
+            if (self._was_leased and failure.node_silent) or (self._is_leased and failure.is_late):
                 self._patience.note_move()
             raise
         finally:
@@ -120,7 +122,7 @@ class ConsumeSession:
             self._sent_at = {one: at for one, at in self._sent_at.items() if one > answered}
             self._attempts, self.stall = Attempts(Kind.READ, ENDLESS_SECONDS, worked=True), None
             if not self._is_leased:
-                self._is_leased = True
+                self._is_leased = self._was_leased = True
                 self._close_silent(keep=0)
                 self.send_soon()
             elif not response.batches:

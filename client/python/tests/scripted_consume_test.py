@@ -8,10 +8,13 @@ from typing import Any
 from unittest import mock
 
 import case_report
+import grpc
 import quorum_client as quorum
 import scripted_lead_test as scripts
 from quorum_client import RefusedError
 from quorum_client._consume_session import ConsumeSession
+from quorum_client._duplex import Duplex
+from quorum_client._errors import Failure
 from scripted_node import Talk, fail
 from scripted_stalls_test import Warns
 from support import WAIT, until
@@ -208,6 +211,20 @@ class StreamTest(Consuming):
     def test_only_the_first_lease_has_a_time_limit(self) -> None:
         self.client._core.timeout = 0.2
         self.assertRaisesRegex(RefusedError, "DEADLINE", self.client.consume, "t", "g", print)
+
+    def test_silent_nodes_do_not_lengthen_that_time_limit(self) -> None:
+        waits = []
+
+        async def receive(stream: Duplex, seconds: float, due_seconds: float) -> None:
+            waits.append(stream.patience.seconds(seconds))
+            if len(waits) < 3:
+                raise Failure.silent("a node")
+            raise Failure("enough", grpc.StatusCode.PERMISSION_DENIED)
+
+        self.client._core.timeout = 60
+        with mock.patch.object(Duplex, "receive", receive):
+            self.assertRaises(RefusedError, self.client.consume, "t", "g", print)
+        self.assertLessEqual(waits[2], 60)
 
     def test_an_outage_and_the_warnings_of_the_node_are_logged(self) -> None:
         with self.warns("consume t in group g: no leader"):
