@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "service/frontend/consume/consume_errors.h"
 #include "service/frontend/consume/group_member.h"
 
@@ -12,6 +13,7 @@ namespace quorum::frontend {
 namespace {
 
 constexpr int64_t kEndsWaitMaxMs = 30'000;
+constexpr int64_t kEndsWarningMs = 5'000;
 // The other partitions wait so long for one that has no leader.
 constexpr Duration kEndsAttemptFirst = std::chrono::seconds(1);
 constexpr Duration kOwnersPauseFirst = std::chrono::milliseconds(25);
@@ -51,13 +53,24 @@ Task<grpc::Status> UntilEnd::FindEnds() {
     context_.wake();
     if (status.ok()) co_return status;
     if (SeverityOf(status) == Severity::kOfStream) co_return status;
-    if (SeverityOf(status) == Severity::kOfPartition ||
-        context_.parts.clock.WallTimeMs() - context_.resume.began_ms >= kEndsWaitMaxMs) {
+    const int64_t waited_ms = context_.parts.clock.WallTimeMs() - context_.resume.began_ms;
+    if (SeverityOf(status) == Severity::kOfPartition || waited_ms >= kEndsWaitMaxMs) {
       failure_ = Reworded(status, "the end of the partition is unknown: " + status.error_message());
       co_return grpc::Status::OK;
     }
+    if (waited_ms >= kEndsWarningMs && !std::exchange(has_warned_, true)) {
+      context_.response.add_warnings(
+          absl::StrCat(context_.first.topic(), ":", FirstUnknown(),
+                       " is blocked, because its end is unknown: ", status.error_message()));
+    }
     co_await client_.Sleep(context_.RetryPause());
   }
+}
+
+uint32_t UntilEnd::FirstUnknown() const {
+  const std::vector<int64_t>& ends = context_.resume.ends;
+  return static_cast<uint32_t>(std::find(ends.begin(), ends.end(), Resume::kUnknownEnd) -
+                               ends.begin());
 }
 
 void UntilEnd::OnIdle() {
@@ -92,10 +105,8 @@ Task<grpc::Status> UntilEnd::AskOwners() {
 
 void UntilEnd::GiveUp() {
   if (std::exchange(context_.is_leaving, true)) return;
-  const std::vector<int64_t>& ends = context_.resume.ends;
-  const auto unknown = std::find(ends.begin(), ends.end(), Resume::kUnknownEnd);
   v1::ConsumeResponse::Problem& problem = *context_.response.add_problems();
-  problem.set_partition(static_cast<uint32_t>(unknown - ends.begin()));
+  problem.set_partition(FirstUnknown());
   *problem.mutable_status() = RpcStatusOf(*failure_);
 }
 

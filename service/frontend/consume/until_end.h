@@ -33,6 +33,7 @@ class UntilEnd {
 
  private:
   Task<grpc::Status> FindEnds();
+  uint32_t FirstUnknown() const;
   Task<grpc::Status> AskOwners();
   bool IsAtEnd(const v1::Owners& owners) const;
 
@@ -40,6 +41,7 @@ class UntilEnd {
   const std::function<bool(uint32_t, int64_t)> is_finished_;
   std::optional<grpc::Status> failure_;
   bool is_asking_ = false;
+  bool has_warned_ = false;
   Duration pause_ = {};
   InnerClient client_{context_.calls};
 };
