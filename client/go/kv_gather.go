@@ -96,6 +96,8 @@ func (c *Client) gather(
 	case <-ctx.doneWithin(w.pace.limit(limit)):
 		if state := op.state.Swap(operationOver); state != operationOver {
 			batch.leave()
+			// A parent ends before its children, and ctx would have no error until then.
+			<-ctx.Done()
 			return keyAnswer{failure: interrupted(ctx, nil), unsent: state == operationWaiting}
 		}
 		<-op.done
