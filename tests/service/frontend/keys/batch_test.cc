@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -235,16 +236,16 @@ TEST_F(BatchTest, ClientsThatDoNotReadGiveWayToOneThatDoes) {
   // The first fills the memory of results, and the second that of requests.
   v1::BatchRequest padded = Gets(20);
   padded.add_operations()->mutable_get()->set_key(std::string(2'000'000, 'k'));
-  for (const v1::BatchRequest& batch : {Gets(20), padded}) {
+  for (const auto& [batch, count] : {std::pair(Gets(20), 300), std::pair(padded, 30)}) {
     std::vector<std::shared_ptr<Results>> stalled;
-    for (int i = 0; i < 80; ++i) {
+    for (int i = 0; i < count; ++i) {
       stalled.push_back(Send(leader, batch.SerializeAsString(), /*stalled=*/true));
-      cluster_.RunFor(std::chrono::milliseconds(5));
+      cluster_.RunFor(std::chrono::milliseconds(2));
     }
     cluster_.RunFor(seconds(2));
-    ASSERT_NE(Await(leader, batch.SerializeAsString())->ReasonAt(0), "OK");
+    EXPECT_NE(Await(leader, batch.SerializeAsString())->ReasonAt(0), "OK") << count;
     cluster_.RunFor(std::chrono::milliseconds(100));
-    EXPECT_EQ(Await(leader, batch.SerializeAsString())->ReasonAt(0), "OK");
+    EXPECT_EQ(Await(leader, batch.SerializeAsString())->ReasonAt(0), "OK") << count;
     for (const auto& client : stalled) client->stream->Cancel();
     cluster_.RunFor(seconds(1));
   }
