@@ -131,9 +131,9 @@ run_grpcurl() {
     '"baseOffset": "[0-9]+"' -- -d "${typed}" "127.0.0.1:${port}" quorum.v1.LogService/Append
   expect "the same bytes when they are meant" 0 '"baseOffset": "[0-9]+"' -- \
     -H 'quorum-bytes: base64' -d "${typed}" "127.0.0.1:${port}" quorum.v1.LogService/Append
-  expect "a missing partition, with BadRequest decoded" "$(exit_of INVALID_ARGUMENT)" \
-    '"field": ?"partition"' '"reason": ?"INVALID_REQUEST"' -- \
-    -d "${record/\"partition\":0,/}" "127.0.0.1:${port}" quorum.v1.LogService/Append
+  expect "an append without records, with BadRequest decoded" "$(exit_of INVALID_ARGUMENT)" \
+    '"field": ?"records"' '"reason": ?"INVALID_REQUEST"' -- \
+    -d '{"topic":"orders","partition":0}' "127.0.0.1:${port}" quorum.v1.LogService/Append
   expect "a change of voters that names none" "$(exit_of INVALID_ARGUMENT)" '"INVALID_REQUEST"' \
     -- -d '{}' "127.0.0.1:${port}" quorum.v1.AdminService/AddVoter
   expect "the quorum, zeros included" 0 '"partition": 0' '"leaderId": [123]' '"currentVoters"' \

@@ -225,7 +225,7 @@ class ConsumeTest(unittest.TestCase):
         """, "wide has 2, and narrow has 1", "exit code 1")
         self.bash(f"""
             quorumctl topic create growing
-            quorumctl append growing a
+            quorumctl append growing:0 a
             timeout 300 .quorum/pipeline {NODES} growing narrow 2>&1 & pipeline=$!
             await '[[ $(values narrow) == A ]]'
             quorumctl topic alter growing --partitions=2
