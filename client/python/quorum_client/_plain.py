@@ -344,7 +344,8 @@ class Client:
 
         Each partition has a thread, which gets its batches in order. When `handle` returns, the
         position behind its batch is stored, and nothing else stores one. So each record comes at
-        least once: a crash repeats at most one batch of each partition, and a planned move none.
+        least once. A crash repeats one batch of each partition, or two of a large backlog if its
+        position cannot be stored then. A planned move repeats none.
 
         If `handle` raises, or a position is gone or unreadable, only that partition pauses, for
         0.1 s to 10 s. The error is logged, and a stored batch resets the pause. The next batch has
