@@ -13,8 +13,8 @@ from stages import TABLE, Stage
 
 # The first pattern that matches the start of a path decides.
 _PARTS = {name: re.compile(pattern) for name, pattern in {
-    # ./dev bench --save writes these, and a release is measured after it has been qualified.
-    "readme": r"(README\.md|docs/(benchmarks\.md|throughput\.svg))$",
+    # These show the finished release, so they may change after it has been qualified.
+    "readme": r"(README\.md|docs/(benchmarks\.md|throughput\.svg|console\.png))$",
     "go-tests": r"client/go/.*_test\.go$",
     "java-tests": r"client/java/src/test/",
     "python-tests": r"client/python/tests/",

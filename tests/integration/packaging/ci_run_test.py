@@ -266,7 +266,7 @@ class QualifyTest(CommitCase):
         self.assertEqual(self.qualify(), (1, list("ac")))
 
     def test_saved_benchmarks_repeat_only_the_stages_that_can_see_them(self):
-        saved = ["README.md", "docs/benchmarks.md", "docs/throughput.svg"]
+        saved = ["README.md", "docs/benchmarks.md", "docs/throughput.svg", "docs/console.png"]
         sees = f"ls {' '.join(saved)}; {GOOD}"
         blind = "".join(f"test ! -e {name}; " for name in saved) + GOOD
         self.table(("a full -", blind), ("b full docs/*", blind), ("c full readme", sees),
