@@ -188,7 +188,7 @@ class MemoryTest(WorkerCase):
     def held(self) -> float:
         return self.cluster.metric(1, 'quorum_call_memory_bytes{use="records"}')
 
-    def test_slow_workers_fill_the_budget_but_stop_no_heartbeat_and_no_renewal(self) -> None:
+    def test_slow_workers_keep_half_the_budget_and_stop_no_heartbeat_and_no_renewal(self) -> None:
         """The records' share is 16 MiB, and each worker has a backlog of that size."""
         (channel,) = self.begin("large", partitions=8, config={"lead.timeout.ms": "5000"})
         for number in range(32):
@@ -203,7 +203,10 @@ class MemoryTest(WorkerCase):
             workers = [self.worker(channel, group=group, number=1) for group in groups]
             for worker in workers:
                 stack.enter_context(worker.beating())
-            wait_until("the share is nearly full", lambda: self.held() > 12 * MIB, pause=0.2)
+            for worker in workers:
+                worker.wait("batches")
+            wait_until("reading ahead has stopped between a quarter and a half of the share",
+                       lambda: 4 * MIB <= self.held() <= 8 * MIB, pause=0.2)
             # Two timeouts pass meanwhile.
             for _ in range(10):
                 leases = [worker.lease() for worker in workers]
