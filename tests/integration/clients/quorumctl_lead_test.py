@@ -29,6 +29,8 @@ sleep 600 & wait
 """
 POLITE = "trap 'echo finished $QUORUM_LEAD_PARTITION; exit 3' TERM" + JOB
 STUBBORN = "trap '' TERM" + JOB
+# This one has no child, and ends at once.
+BRIEF = "echo $QUORUM_LEAD_MEMBER $QUORUM_LEAD_PARTITION $QUORUM_LEAD_TOKEN $$ >>$QUORUM_LEAD_TOPIC"
 
 
 class Job(NamedTuple):
@@ -153,7 +155,8 @@ class LeadTest(LeadCase):
 
     def test_no_process_outlives_a_command_that_ends(self) -> None:
         self.create()
-        self.ends(self.lead("", "sh", "-c", JOB.replace("& wait", "&")), 0)
+        leaves = self.lead("", "sh", "-c", JOB.replace("& wait", "&"))
+        self.assertIn("processes that outlived the command were killed", self.ends(leaves, 1)[1])
         self.assertEqual(self.jobs(1)[0].processes(), 0)
 
     def test_a_signal_stops_the_command_and_hands_over(self) -> None:
@@ -240,7 +243,7 @@ class LeadTest(LeadCase):
 
     def test_of_several_cron_jobs_one_runs(self) -> None:
         self.create()
-        first = self.lead("--hold=1h", "sh", "-c", JOB.replace("& wait", "&"))
+        first = self.lead("--hold=1h", "sh", "-c", BRIEF)
         (job,) = self.jobs(1)
         wait_until("the command has ended", lambda: job.processes() == 0)
         self.assertEqual(self.ends(self.lead("--give-up-after=1s", "echo", "twice"), 5), ("", ""))
