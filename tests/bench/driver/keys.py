@@ -102,7 +102,7 @@ def _backups(case: Case) -> None:
         def back_up() -> float:
             one.control("put t changed value")
             began = time.monotonic()
-            one.control(f"backup t --into={one.cluster.folder}/series --keep=1")
+            one.control(f"backup --all --into={one.cluster.folder}/series --keep=1")
             return 1000 * (time.monotonic() - began)
 
         one.create("t", "--keys")
