@@ -202,7 +202,7 @@ def function_length(source):
 
 def leftover(source):
     # Compressed bytes may spell anything.
-    if source.path.endswith((".gz", ".xz")):
+    if source.path.endswith((".gz", ".png", ".xz")):
         return
     for number, line in enumerate(source.lines, 1):
         match = _LEFTOVER.search(line)

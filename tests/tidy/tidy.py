@@ -127,6 +127,12 @@ def write_xml(path, findings):
         out.write("</testsuite></testsuites>\n")
 
 
+def read_file(path):
+    """Each byte that is not UTF-8 stays one character, so a binary file keeps its size."""
+    with open(path, encoding="utf-8", errors="surrogateescape") as file:
+        return file.read()
+
+
 def main(arguments):
     parser = argparse.ArgumentParser(description=__doc__)
     here = os.path.dirname(os.path.realpath(__file__))
@@ -138,8 +144,7 @@ def main(arguments):
 
     def read(path):
         if path not in cache:
-            with open(os.path.join(options.root, path), encoding="utf-8", errors="replace") as file:
-                cache[path] = file.read()
+            cache[path] = read_file(os.path.join(options.root, path))
         return cache[path]
 
     paths = tree_files(options.root)

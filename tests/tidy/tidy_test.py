@@ -2,6 +2,7 @@
 
 import os
 import sys
+import tempfile
 import unittest
 from xml.sax.saxutils import quoteattr
 
@@ -42,6 +43,15 @@ class RulesTest(unittest.TestCase):
         self.check("file_size", "a.bin", ["x" * (256 * 1024 + 1)], ["x" * 256 * 1024])
         self.check("file_size", "a.pb.go", [], ["x" * (256 * 1024 + 1)])
 
+    def test_file_size_counts_the_bytes_of_a_binary_file(self):
+        def text_of(size):
+            with tempfile.NamedTemporaryFile() as file:
+                file.write(b"\xff" * size)
+                file.flush()
+                return tidy.read_file(file.name)
+
+        self.check("file_size", "a.png", [text_of(256 * 1024 + 1)], [text_of(256 * 1024)])
+
     def test_function_length(self):
         self.check(
             "function_length",
@@ -73,6 +83,7 @@ class RulesTest(unittest.TestCase):
 
     def test_leftover(self):
         self.check("leftover", "a.md", ["TODO: later", "FIXME(bob)"], ["TODO(#12): later", "MTODO"])
+        self.check("leftover", "a.png", [], ["XXX"])
 
     def test_pragma_once(self):
         bad = ["int x;", "#ifndef A\n#pragma once"]
