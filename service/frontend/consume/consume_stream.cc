@@ -170,7 +170,7 @@ class ConsumeStream final : public Reactor, public std::enable_shared_from_this<
       check_due_ = now + kResponseIntervalMax;
       CheckTopics();
     }
-    if (!context.end.has_value()) consumer_->Advance();
+    if (!context.end.has_value()) consumer_->Advance(static_cast<bool>(writing_));
     if (!writing_) Respond();
     if (context.response.ByteSizeLong() > kUnreadNewsBytesMax) {
       context.End(ConsumerNotReading());

@@ -177,11 +177,12 @@ bool Consumer::Flush() {
   return is_stored;
 }
 
-void Consumer::Advance() {
+void Consumer::Advance(bool has_unread_message) {
   AdvancePartitions();
   if (!member_.has_asked()) JoinIfDue();
   const auto owes = [](const auto& entry) { return entry.second.unanswered() > 0; };
-  member_.Advance(std::any_of(partitions_.begin(), partitions_.end(), owes));
+  // A client that does not read gets no batch, so it would never owe an answer to one.
+  member_.Advance(has_unread_message || std::any_of(partitions_.begin(), partitions_.end(), owes));
   WarnIfBlocked();
   if (!until_end_.has_value()) return;
   const auto is_finished = [](const auto& entry) { return entry.second.is_finished(); };

@@ -45,8 +45,8 @@ class Consumer {
   // Begins to store all acks, before the stream ends. Returns true if none is left.
   bool Flush();
 
-  // Starts what is due.
-  void Advance();
+  // Starts what is due. `has_unread_message` tells whether a write still waits for the client.
+  void Advance(bool has_unread_message);
   // Returns the fields `batches` of an encoded response.
   EncodedFields TakeBatches();
   // Reads ahead. Follows the two functions above.
